@@ -64,7 +64,7 @@ async function check(file: string, isStrict: boolean): Promise<Record<'faults' |
     notes: [
       ...[...unreadable, ...trial.lacks].map((lack) => `On this machine, varve serve refuses this: ${lack}`),
       ...loaded.notes,
-      ...loaded.keyWarnings,
+      ...loaded.misnamed.map(({ warning }) => warning),
       ...rules.warnings,
       ...trial.warnings,
       ...fileNotes(loaded, readsFiles),
@@ -143,7 +143,7 @@ export const printSubcommand = (): Command =>
     .action(async ({ file, effective, json }: PrintFlags) => {
       const { shownSettings, yamlLines } = await import('../base/config/print.ts')
       const loaded = await effectiveConfig(file, { opensSecrets: false })
-      for (const note of [...loaded.notes, ...loaded.keyWarnings]) say(note)
+      for (const note of [...loaded.notes, ...loaded.misnamed.map(({ warning }) => warning)]) say(note)
       const settings = shownSettings(loaded, effective === true)
       if (json) printJson(Object.fromEntries(settings))
       else for (const line of yamlLines(settings)) print(line)

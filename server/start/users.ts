@@ -2,21 +2,25 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { invalid, messageOf } from '../../lib/internal/base.ts'
 import type { ServerConfig } from '../base/config/config.ts'
+import type { Effective } from '../base/config/load.ts'
 import { type ClusterView, leads } from '../base/topology/view.ts'
 import { Users } from '../core/auth/users.ts'
 import type { Log } from '../core/logging/log.ts'
 import type { Store } from '../core/store/store.ts'
 import { codeOf, failure } from './errors.ts'
+import { refuseMisnamedPassword } from './misnamed-secrets.ts'
 
 const pollMs = 100
 
 export async function openUsers(
   { records, cluster }: Pick<Store, 'records' | 'cluster'>,
-  auth: ServerConfig['auth'],
+  effective: Effective,
   log: Log,
   signal?: AbortSignal
 ): Promise<Users> {
+  const { auth } = effective.config
   const users = await retryUntilLeader(() => Users.open({ records }), signal)
+  if (users.isOpen) refuseMisnamedPassword(effective)
   const isSeeded = await seedAdmin(users, auth, signal)
   // On a follower the leader writes the admin user. Until that write is applied here, this member would accept clients
   // without a password, so it waits. It tries again in case it has become the leader.

@@ -63,9 +63,10 @@ export function warnOfReadableSecrets({ settings, config }: Effective, file: str
   }
 }
 
-export function encryptionWarnings({ keyWarnings, config }: Effective): string[] {
+export function encryptionWarnings({ misnamed, config }: Effective): string[] {
+  const warnings = misnamed.map(({ warning }) => warning)
   const slow = config.storage.encryptionKey === undefined ? undefined : takeCipherWarning()
-  return slow === undefined ? [...keyWarnings] : [...keyWarnings, slow]
+  return slow === undefined ? warnings : [...warnings, slow]
 }
 
 /** Undefined if the certificate is valid for long enough. */

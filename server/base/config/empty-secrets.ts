@@ -2,7 +2,7 @@
 // The readers refuse an empty one in a file.
 
 /** What is lacking without each secret. */
-const lacks = {
+export const lacks = {
   'auth.password': 'there is no password for the administrator',
   'storage.encryption_key': 'there is no key to encrypt the data',
   'archive.encryption_key': 'there is no key for the bucket'

@@ -2,7 +2,7 @@
 // with host:port pairs separated by commas. The same readers as for files check the values. A variable that begins like
 // a section but names no key is an error, because it was probably misspelt.
 import { nearest } from '../../../lib/internal/base.ts'
-import { type EmptySecret, emptySecrets } from './empty-secrets.ts'
+import { type EmptySecret, emptySecrets, lacks, type Protection } from './empty-secrets.ts'
 import { childrenOf, isKey, type KeyName, keyNames, type LayerResult, type Setting, table } from './keys.ts'
 import { isList, shown, speltValue } from './readers.ts'
 
@@ -62,23 +62,37 @@ function readText(given: string, read: (value: unknown) => unknown): [value: unk
   return [read(as), as]
 }
 
-/** Names the variables that were probably meant to give this encryption key. REQUIRES: no source has given it. */
-export function missingKeyWarnings(env: Environment, name: `${'storage' | 'archive'}.encryption_key`): string[] {
-  const variable = variableOf(name)
-  const isOfBucket = name === 'archive.encryption_key'
-  const effect = isOfBucket ? 'there is no key for the bucket' : 'there is no key to encrypt the data'
-  const isMisnamed = (other: string): boolean =>
-    /^varve.*(crypt|key(_?file)?$)|^(storage|archive)_encryption_key/i.test(other) &&
-    !/access|tls|etcd|^VARVE_NEW_/i.test(other) &&
-    /archive|bucket|s3/i.test(other) === isOfBucket &&
-    !keyNames.map(variableOf).includes(other)
-  return Object.keys(withoutServiceLinks(env))
-    .filter(isMisnamed)
-    .map(
-      (other) =>
-        `${other} is no variable of varve, so ${effect}. Name it ${variable}${/file$/i.test(other) ? '_FILE' : ''}.`
-    )
+export interface MisnamedSecret {
+  readonly secret: Protection
+  readonly warning: string
+  /** The variable has a value, and its name can mean nothing else. */
+  readonly isCertain: boolean
 }
+
+const keyLike = /^varve.*(crypt|key(_?file)?$)|^(storage|archive)_encryption_key/i
+const certainKey = /^VARVE_(\w*CRYPT\w*(KEY|SECRET|PASS(WORD|PHRASE))|((DATA|DATABASE|DB|DISK|MASTER)_)?KEY)(_?FILE)?$/i
+const certainPassword =
+  /^VARVE_(((ADMIN|DATABASE|DB|DEFAULT|REDIS|ROOT)_?|REQUIRE_?)PASS(WORD|WD)?|PASS|PASSWD|AUTH)(_?FILE)?$/i
+
+/** The secret that a variable which is no key of the configuration probably means. VARVE_PASSWORD is that of a client. */
+function secretMeantBy(variable: string): Protection | undefined {
+  if (certainPassword.test(variable)) return 'auth.password'
+  if (!keyLike.test(variable) || /access|tls|etcd|^VARVE_NEW_/i.test(variable)) return undefined
+  return /archive|bucket|s3/i.test(variable) ? 'archive.encryption_key' : 'storage.encryption_key'
+}
+
+/** The variables that were probably meant to give this secret. REQUIRES: no source has given it. */
+export const misnamedVariables = (env: Environment, secret: Protection): MisnamedSecret[] =>
+  Object.entries(withoutServiceLinks(env))
+    .filter(([other]) => secretMeantBy(other) === secret && !keyNames.map(variableOf).includes(other))
+    .map(([other, value]) => {
+      const right = `${variableOf(secret)}${/file$/i.test(other) ? '_FILE' : ''}`
+      return {
+        secret,
+        warning: `${other} is no variable of varve, so ${lacks[secret]}. Name it ${right}.`,
+        isCertain: Boolean(value) && (secret === 'auth.password' || certainKey.test(other))
+      }
+    })
 
 function unknownVariables(env: Environment): string[] {
   const variables = keyNames.map(variableOf)

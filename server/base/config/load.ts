@@ -4,8 +4,14 @@
 import { isUrl } from '../../../lib/internal/base.ts'
 import { socketPathFault } from '../net/addresses.ts'
 import { configOf, type ServerConfig } from './config.ts'
-import type { EmptySecret, Protection } from './empty-secrets.ts'
-import { type Environment, emptyVariables, missingKeyWarnings, readEnvironmentLayer } from './environment.ts'
+import { type EmptySecret, lacks, type Protection } from './empty-secrets.ts'
+import {
+  type Environment,
+  emptyVariables,
+  type MisnamedSecret,
+  misnamedVariables,
+  readEnvironmentLayer
+} from './environment.ts'
 import { readFileLayer } from './file.ts'
 import { type KeyName, keyNames, type Layer, type LayerResult, type Setting, table, type Values } from './keys.ts'
 import { bareSecret } from './readers.ts'
@@ -37,8 +43,8 @@ export interface Effective {
   readonly config: ServerConfig
   readonly settings: ReadonlyMap<KeyName, Setting>
   readonly notes: readonly string[]
-  /** About variables with another name that were probably meant to give an encryption key. */
-  readonly keyWarnings: readonly string[]
+  /** Variables with another name that were probably meant to give a secret that is lacking. */
+  readonly misnamed: readonly MisnamedSecret[]
 }
 
 export type ConfigResult =
@@ -77,8 +83,8 @@ export function loadConfig({
   if (faults.length > 0) return { ok: false, faults }
   const values = Object.fromEntries([...settings].map(([name, { value }]) => [name, value]))
   const notes = [...fromFile.notes, ...fromEnv.notes]
-  const keyWarnings = keyWarningsOf(settings, env, secretsOf)
-  return { ok: true, config: configOf(values as unknown as Values), settings, notes, keyWarnings }
+  const misnamed = misnamedIn(settings, env, secretsOf)
+  return { ok: true, config: configOf(values as unknown as Values), settings, notes, misnamed }
 }
 
 /** Whether the secret would protect something in this section, and no source gives it. */
@@ -89,10 +95,10 @@ function isLacking(name: Protection, settings: ReadonlyMap<KeyName, Setting>, se
   return name.startsWith(section) && (of(name) ?? of(`${name}_file`)) === undefined
 }
 
-const keyWarningsOf = (settings: ReadonlyMap<KeyName, Setting>, env: Environment, section: string): string[] =>
-  (['storage.encryption_key', 'archive.encryption_key'] as const)
+const misnamedIn = (settings: ReadonlyMap<KeyName, Setting>, env: Environment, section: string): MisnamedSecret[] =>
+  (Object.keys(lacks) as Protection[])
     .filter((name) => isLacking(name, settings, section))
-    .flatMap((name) => missingKeyWarnings(env, name))
+    .flatMap((name) => misnamedVariables(env, name))
 
 function listeningFaults(settings: ReadonlyMap<KeyName, Setting>, mustListen: boolean): string[] {
   const of = (name: KeyName): Setting => settings.get(name) ?? byDefault(name)

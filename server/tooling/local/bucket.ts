@@ -64,8 +64,8 @@ export async function accessTo(place: string, given: BucketFlags): Promise<Acces
     'archive.encryption_key_file': given.encryptionKeyFile
   }
   const use = { flags, opensSecrets: true, secretsOf: 'archive' }
-  const { config, settings, keyWarnings } = await effectiveConfig(given.file, use)
-  for (const warning of keyWarnings) say(warning)
+  const { config, settings, misnamed } = await effectiveConfig(given.file, use)
+  for (const { warning } of misnamed) say(warning)
   const key = config.storage.encryptionKey ?? settings.get('storage.encryption_key_file')?.value
   return { bucket: { ...config.archive.bucket, onWait }, isKeyConfigured: key !== undefined }
 }

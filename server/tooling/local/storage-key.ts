@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import type { RestoreOptions } from '../../../lib/index.ts'
 import { noop } from '../../../lib/internal/base.ts'
 import { inspectLevels, type KeyOption, parseKey } from '../../../lib/internal/tools.ts'
-import { missingKeyWarnings } from '../../base/config/environment.ts'
+import { misnamedVariables } from '../../base/config/environment.ts'
 import { readKeyFile, secretFileFault } from '../../base/config/secret-files.ts'
 import { codeOf, exit, exitCodes } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
@@ -67,7 +67,7 @@ async function readKeys({ storageKeyFile, file }: KeyFlags): Promise<Buffer[]> {
 }
 
 function warnOfMissingKey(): void {
-  for (const warning of missingKeyWarnings(process.env, 'storage.encryption_key')) say(warning)
+  for (const { warning } of misnamedVariables(process.env, 'storage.encryption_key')) say(warning)
 }
 
 function givenKeys(): Promise<Buffer[]> {

@@ -21,7 +21,7 @@ const secrets = keyNames.filter((name) => table[name].isSecret)
 /** The errors, or else the settings as `varve config print` and the log may show them. */
 function shownFor(text: string, env = {}): string {
   const loaded = loadConfig({ file: { name: 'f.yaml', text }, env })
-  return loaded.ok ? JSON.stringify([...shownSettings(loaded, false), loaded.keyWarnings]) : loaded.faults.join('\n')
+  return loaded.ok ? JSON.stringify([...shownSettings(loaded, false), loaded.misnamed]) : loaded.faults.join('\n')
 }
 
 test.each(secrets)('slips in YAML around %s', (full) => {
@@ -62,7 +62,7 @@ test('a key that continues the line above is not taken for a part of the data di
 
 test('the variables of a service are not taken for a misnamed key', () => {
   const env = { VARVE_ENCRYPTED_SERVICE_HOST: '10.0.0.7', VARVE_ENCRYPTED_PORT: 'tcp://10.0.0.7:9000' }
-  expect(loadConfig({ env })).toMatchObject({ keyWarnings: [] })
+  expect(loadConfig({ env })).toMatchObject({ misnamed: [] })
 })
 
 test('a program that logs its server prints no secret', async () => {

@@ -4,16 +4,20 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { needsShell, skipUnless } from '../../support/skip.ts'
 import { runNode, startServerProcess, talk } from '../../support/varve.ts'
 
 const key = '3f'.repeat(32)
-const start = (env: Record<string, string>) => startServerProcess(['--port', '0', '--data-dir', scratch()], env)
+const start = (env: Record<string, string>, path = scratch()) =>
+  startServerProcess(['--port', '0', '--data-dir', path], env)
 const patiently = { timeout: 60_000 }
 
 test('a server says whether it encrypts, and warns of a misnamed key', async () => {
-  await using plain = await start({ VARVE_ENCRYPTION_KEY: key })
+  const existing = scratch()
+  await (await open(existing)).close()
+  await using plain = await start({ VARVE_ENCRYPTION_KEY: key }, existing)
   for (const words of [
     /^ {2}disk {3}not encrypted/m,
     /"isEncrypted":false.*"listening"/,
