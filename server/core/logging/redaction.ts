@@ -9,13 +9,14 @@ const quoted = (mark: string): string => String.raw`${mark}(?:[^${mark}\\\n]|\\.
 
 const kept = [
   String.raw`\b(?:index|space|whose field|its field) ${quoted("'")}`,
-  // The name of a member of the cluster. The member of a set is in double quotes only if it has an apostrophe.
-  String.raw`\b(?:[Mm]ember|[Nn]ode|section) "[^"'\n]*"`,
+  // The names of members, shards and others. Data, such as the member of a set, is in double quotes only if it has an apostrophe.
+  String.raw`\b(?:[Mm]ember|[Nn]ode|section|shard|index|invalid field|is called|and not) "[^"'\n]*"`,
+  String.raw`"[^"'\n]*" was removed from the cluster`,
   // The path in an error of the system.
   String.raw`\bE[A-Z]+: [a-z/ -]+, [a-z]+ ${quoted("'")}(?: -> ${quoted("'")})?`,
   // A command in a piece of advice.
   '`[^`\'"\\n]*`',
-  String.raw`"(?:npx|varve) [^"'\n]*"`
+  String.raw`"(?:npx|varve|etcdctl|aws) [^"'\n]*"`
 ]
 
 const scalar = String.raw`-?(?:\d[\w:.+-]*\w|\d|Infinity)|true|false`

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import { shownKey } from '../../../../lib/bytes/explained.ts'
 import { damaged } from '../../../../lib/collections/structures/head.ts'
 import { open } from '../../../../lib/index.ts'
+import { ifGone } from '../../../../server/cluster/shards/controller/layout.ts'
 import { logTo } from '../../../../server/core/logging/log.ts'
 import { withoutData } from '../../../../server/core/logging/redaction.ts'
 
@@ -80,6 +81,12 @@ test('names, paths and commands stay', async () => {
   for (const text of [
     "The index 'byUser' of the space 'users' has failed. Run `varve repair`.",
     'The table\'s filter is damaged on member "2". Replay stops before entry 17. Run "varve repair".',
+    ifGone('/varve/', 'c1'),
+    'Compact and defragment etcd, then run "etcdctl alarm disarm".',
+    'Retrieve the object with "aws s3api restore-object".',
+    'Member 2 is called "b", and not "c". "b" was removed from the cluster.',
+    'The index "byUser" of database 0 is unique. The map of the shards has an invalid field "epoch".',
+    'This is a copy of the shard "first".',
     (await errorOf(() => readFileSync('/no/such/file'))).message
   ])
     expect(withoutData(text)).toBe(text)
