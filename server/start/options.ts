@@ -1,10 +1,11 @@
 // The options of `serve`, and the configuration that follows from them. Environment variables are not read: they belong
 // to the program.
 import { randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Database } from '../../lib/index.ts'
 import { checkOptions, invalid } from '../../lib/internal/base.ts'
-import { isUnset } from '../../lib/internal/tools.ts'
+import { currentName, isUnset } from '../../lib/internal/tools.ts'
 import { type EmptySecret, emptySecrets } from '../base/config/empty-secrets.ts'
 import { readObjectLayer } from '../base/config/file.ts'
 import { type KeyName, type Setting, table, type Values } from '../base/config/keys.ts'
@@ -97,13 +98,22 @@ export function effectiveOf(options: ServeOptions): Effective {
   if (!layer.has('limits.connections'))
     layer.set('limits.connections', { value: connectionsDefault.least, origin: 'default' })
   if (layer.get('http.rest')?.value === true) addRestDefaults(layer)
-  const program = { layer, faults, notes: read?.notes ?? [], emptySecrets: unsetSecretsIn(options.config ?? {}) }
+  // Like `open`, it accepts an undefined key for a database that exists.
+  const unset = unsetSecretsIn(options.config ?? {}).filter(
+    ({ secret }) => secret !== 'storage.encryption_key' || !hasDatabase(options, layer)
+  )
+  const program = { layer, faults, notes: read?.notes ?? [], emptySecrets: unset }
   const result = loadConfig({
     program,
     readSecret: (path, name) => (isEncryptionKey(name) ? readKeyFile(path) : readFileSync(path, 'utf8'))
   })
   if (!result.ok) throw invalid(result.faults.join('\n'))
   return result
+}
+
+function hasDatabase({ db }: ServeOptions, layer: ReadonlyMap<KeyName, Setting>): boolean {
+  const path = layer.get('storage.data_dir')?.value
+  return db !== undefined || (typeof path === 'string' && existsSync(join(path, currentName)))
 }
 
 const unsetSecretsIn = (config: Config): EmptySecret[] =>

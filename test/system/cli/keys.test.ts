@@ -386,7 +386,7 @@ describe('calls', () => {
 
     expect.soft(await given(plain(), { [option]: right }), 'needless').toEqual(refused)
     const unset = await given(plain(), { [option]: undefined })
-    expect.soft(unset, 'undefined').toEqual(['changeKey', 'db.backup', 'serve'].includes(name) ? refused : silent)
+    expect.soft(unset, 'undefined').toEqual(['changeKey', 'db.backup'].includes(name) ? refused : silent)
     expect.soft(await given(encrypted(), { [option]: undefined }), 'undefined, but needed').toEqual(refused)
     for (const misnamed of ['encryptionkey', 'encryption-key', 'key', 'password'])
       expect.soft((await given(plain(), { [misnamed]: right })).said, misnamed).toContain(misnamed)
