@@ -81,9 +81,11 @@ interface KnownUser {
 interface DeferredSeed {
   readonly name: string
   readonly password: Buffer
-  /** The passwords of each user at that time. */
-  readonly passwords: ReadonlyMap<string, string>
+  /** The state and the passwords of each user at that time. */
+  readonly logins: ReadonlyMap<string, string>
 }
+
+const loginOf = ({ isOn, hashes }: User): string => [isOn, ...hashes].join()
 
 /** The hashes of a right password. */
 interface Match {
@@ -391,8 +393,8 @@ export class Users {
   seed(name: string, password: Buffer): Promise<string | undefined> {
     this.#isSeeded = true
     return this.#serialize(async () => {
-      const passwords = new Map(this.list().map((user) => [user.name, user.hashes.join()]))
-      this.#deferredSeed = { name, password, passwords }
+      const logins = new Map(this.list().map((user) => [user.name, loginOf(user)]))
+      this.#deferredSeed = { name, password, logins }
       const fault = seedFault(name, password) ?? (await this.#seed(name, password))
       this.#deferredSeed = undefined
       return fault
@@ -400,18 +402,17 @@ export class Users {
   }
 
   /**
-   * Repeats a `seed` that has rejected, unless its configuration may be outdated: the password of the admin has changed
-   * since then, or its user was turned off, as happens when another takes its place.
+   * Repeats a `seed` that has rejected, unless its configuration may be outdated: since then, the password of the admin
+   * has changed, or its user was turned off, as happens when another takes its place.
    */
   seedAsLeader(): Promise<void> {
     return this.#serialize(async () => {
       if (this.#deferredSeed === undefined) return
-      const { name, password, passwords } = this.#deferredSeed
+      const { name, password, logins } = this.#deferredSeed
       // A new leader may not have applied the last change of the users yet.
       await this.#records?.list(userKeys)
       const admins = this.list().filter((user) => user.isConfigured || user.name === name)
-      const isOutdated = admins.some((user) => passwords.get(user.name) !== user.hashes.join())
-      if (!isOutdated && this.get(name)?.isOn !== false) await this.#seed(name, password)
+      if (admins.every((user) => logins.get(user.name) === loginOf(user))) await this.#seed(name, password)
       this.#deferredSeed = undefined
     })
   }

@@ -43,12 +43,13 @@ test('a server starts if it cannot mark the user of an earlier release', async (
 test.each([
   ['stores its login', 'new', undefined, ['new']],
   ['does not undo a later login', 'new', 'newer', ['newer']],
-  ['does not bring back a former one', 'former', undefined, ['root']]
+  ['goes back to a former name', 'former', undefined, ['former']],
+  ['does not bring back a user that was replaced meanwhile', 'root', 'former', ['former']]
 ])('a follower that becomes the leader %s', async (_, name, meanwhile, expected) => {
   const records = new RefusingRecords()
   for (const each of ['former', 'root']) await started(records.elsewhere, each)
   const follower = await started(records)
-  await expect(follower.seed(name, bytes('pw'))).rejects.toThrow('refused')
+  await expect(follower.seed(name, bytes('other'))).rejects.toThrow('refused')
   await started(records.elsewhere, meanwhile)
   records.tell()
   records.code = undefined
