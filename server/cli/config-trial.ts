@@ -17,6 +17,7 @@ import { Users } from '../core/auth/users.ts'
 import { recordsOf } from '../core/store/stand-alone.ts'
 import { codeOf, keyAdviceIn } from '../start/errors.ts'
 import { listenFault } from '../start/listen.ts'
+import { misnamedKeyFaults, misnamedPasswordFaults } from '../start/misnamed-secrets.ts'
 import { type Findings, faultsOf, isMember, portsOf, type Rule } from '../start/validation.ts'
 
 /** What a directory has shown. `hasUsers` undefined: that is not known. */
@@ -55,18 +56,24 @@ export async function tryStart(effective: Effective, isHere: boolean): Promise<T
   const isCertain = data.hasUsers === false && !archive.restoreIfMissing && peers.length === 0
   const doubts = withoutUsers.map((fault) => `Unless its data has users, varve serve refuses this: ${fault}`)
   return {
-    lacks: faultsOf([...(isHere ? await hostRules(effective) : []), ...rulesOf(true)], effective),
+    lacks: [
+      ...faultsOf([...(isHere ? await hostRules(effective) : []), ...rulesOf(true)], effective),
+      ...(data.isMissing === true ? misnamedKeyFaults(effective) : [])
+    ],
     faults: [...faultsOf(rulesOf(false), effective), ...(isCertain ? withoutUsers : [])],
     warnings: [data.warning ?? [], restore.warning ?? [], isCertain ? [] : doubts].flat()
   }
 }
 
 /** The rules for a server whose data has no users. */
-function loginRules({ config: { server, http }, settings }: Effective): Rule[] {
+function loginRules(effective: Effective): Rule[] {
+  const { config, settings } = effective
+  const { server, http } = config
   const has = (name: 'auth.password' | 'http.rest_token'): boolean =>
     (settings.get(name)?.value ?? settings.get(`${name}_file`)?.value) !== undefined
   if (has('auth.password')) return []
   return [
+    ...misnamedPasswordFaults(effective).map((fault): Rule => ['auth.password', fault]),
     ['server.host', server.hasTcp && exposureFault({ host: server.host, isOpen: true, isInsecure: server.insecure })],
     ['http.rest', http.rest && !has('http.rest_token') && missingTokenFault]
   ]

@@ -24,6 +24,7 @@ import type { RestApi } from '../http/rest/api.ts'
 import { logWaits } from './archive.ts'
 import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
 import { consoleUrlOf, listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
+import { refuseOpenCreation } from './misnamed-secrets.ts'
 import { PlainPaths } from './plain-paths.ts'
 import type { Server, ServerOptions } from './server.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
@@ -86,7 +87,7 @@ export async function runServer(host: Host): Promise<void> {
   let mustRejoin = false
   try {
     components.http = await listenHttp(components, withProgress(waiting, components), config, log, names)
-    if (host.trustsDirectory !== true) await prepareDirectory(dataDir)
+    if (host.trustsDirectory !== true) await prepareDirectory(dataDir, host)
     const served = await openServedStore(dataDir, {
       ...host,
       onRestoring: (share) => (components.restoredShare = share)
@@ -95,7 +96,7 @@ export async function runServer(host: Host): Promise<void> {
     const { store, database, shardFolder } = served
     components.stopLogging = logEngineEvents(database, log)
     components.stalls = watchStalls(database, store.cluster, log)
-    const opening = openUsers(store, config.auth, log, signal)
+    const opening = openUsers(store, host.effective, log, signal)
     const users = await untilAborted(Promise.race([opening, served.failed]), signal)
     if (host.trustsDirectory !== true) reportDataDirectory(dataDir, restrictsClients(config, users.isOpen), log)
     const source: BackupSource = { database, catchUp: async () => store.reads.barrier(), shardFolder }
@@ -188,12 +189,13 @@ async function shardingOf(
 }
 
 /** The directory of another store must stay as it is. All other errors are left to the code that opens it. */
-async function prepareDirectory(path: string): Promise<void> {
+async function prepareDirectory(path: string, { effective }: Host): Promise<void> {
   try {
     await checkNoOtherStore(path)
   } catch (error) {
     if (codeOf(error) === 'VARVE_OTHER_STORE') throw error
   }
+  refuseOpenCreation(path, effective)
   protectDataDirectory(path)
 }
 
