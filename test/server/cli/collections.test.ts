@@ -106,10 +106,10 @@ test('an export shows a large collection as it was at its beginning', async () =
 })
 
 test('CSV refuses collections, unless they are skipped', async () => {
-  const refused = await varve(`export ${pathOf('all.csv')}`)
+  const refused = await varve(`export ${pathOf('all.csv')} --db 0`)
   expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('h is a hash with 2 fields')])
   expect(() => readFileSync(pathOf('all.csv'))).toThrow('ENOENT')
-  expect(await varve('export - --format csv --skip-collections --limit 2')).toMatchObject({
+  expect(await varve('export - --db 0 --format csv --skip-collections --limit 2')).toMatchObject({
     stdout: 'key,value\na,1\nzz,2\n',
     stderr: expect.stringContaining('Skipped 4 collections.')
   })

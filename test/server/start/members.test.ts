@@ -66,7 +66,7 @@ async function unusedValues(): Promise<string[]> {
   step = -1
   validate({ ...loaded, config })
   step = 1
-  await whileServing({ ...loaded, config }, () => {})
+  await whileServing({ ...loaded, config }, ({ server }) => server.view.consoleUrl?.())
   return [...counts].flatMap(([path, count]) => (count > 0 ? [] : path))
 }
 
