@@ -6,6 +6,7 @@ import { laterFormat } from '../../../base/data-format.ts'
 import { outcome } from '../../../disk/jobs.ts'
 import { flushFacts } from '../../../engine/compaction/flusher.ts'
 import { Layout } from '../../../engine/compaction/layout.ts'
+import { ancestryOf, withOrigins } from '../../../engine/tree/lineage.ts'
 import { type NewFile, writtenTables } from '../../../engine/tree/new-files.ts'
 import {
   applyEdit,
@@ -107,7 +108,9 @@ class ReplayedState {
     // A catalogue does not name the lineage of a cluster, and the log objects below a base do not know its session.
     const isBelowBase = link.last.index < last.index
     const { line, sessions } = link.lineage
-    const lineage = { line, sessions: isBelowBase ? (route.base.lineage?.sessions ?? []) : sessions }
+    const own = { line, sessions: isBelowBase ? (route.base.lineage?.sessions ?? []) : sessions }
+    const origins = ancestryOf(this.#version.lineage).filter((one) => one !== line)
+    const lineage = origins.length === 0 ? own : withOrigins(own, origins)
     this.#version = {
       ...this.#version,
       flushed: last,

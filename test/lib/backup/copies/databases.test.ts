@@ -119,3 +119,15 @@ describe.each([
     expect([await ids(), (await restoreTo('restored')).id]).toEqual([[2, 3], 3])
   })
 })
+
+test('the generations of restoreIfMissing are one database, also if some make no backup', async () => {
+  const archive = { url: pathToFileURL(at('archive')).href, restoreIfMissing: true }
+  for (let generation = 0; generation < 7; generation++) {
+    rmSync(at('data'), { recursive: true, force: true })
+    await using db = await open(at('data'), { archive })
+    await db.put('generation', String(generation))
+    if (generation % 2 === 0) await db.backup(at('backups'))
+  }
+  expect((await restore(at('backups'), at('restored'))).id).toBe(4)
+  expect((await pruneBackups(at('backups'), { keep: 1 })).removed).toEqual([1, 2, 3])
+})
