@@ -85,17 +85,29 @@ const descendsFrom = (copy: BackedUp, original: BackedUp): boolean => overlap(or
 const hasLocationOf = ({ backups }: BackedUp, { newest }: BackedUp): boolean =>
   newest.location !== undefined && backups.some(({ location }) => location === newest.location)
 
-/** A second restore of the same original at the same location also follows the first. */
-const follows = (later: BackedUp, earlier: BackedUp): boolean =>
-  earlier.newest.id < later.firstId &&
-  (descendsFrom(later, earlier) || (hasLocationOf(later, earlier) && overlap(later.origins, earlier.origins)))
+/** REQUIRES: `others` are in the order of `databasesOf`. */
+function followedBy(database: BackedUp, others: readonly BackedUp[]): BackedUp[] {
+  const origins = new Set(database.origins)
+  let ancestor: BackedUp | undefined
+  return others.filter((other) => {
+    if (other.newest.id >= database.firstId) return false
+    // A lineage names a limited number of origins. Its ancestors name the earlier ones.
+    if (ancestor !== undefined && !overlap(other.lines, origins)) {
+      for (const line of ancestor.origins) origins.add(line)
+      ancestor = undefined
+    }
+    if (overlap(other.lines, origins)) ancestor = other
+    // A second restore of the same original at the same location also follows the first.
+    return ancestor === other || (hasLocationOf(database, other) && overlap(database.origins, other.origins))
+  })
+}
 
 /** The backups of each database together with those of the databases that it replaces, in the order of `databasesOf`. */
 export function retainedTogether(backups: readonly Described[], nowMs: number): Described[][] {
   const left = new Set(databasesOf(backups))
   const groups: Described[][] = []
   for (const database of left) {
-    const followed = [...left].filter((other) => follows(database, other))
+    const followed = followedBy(database, [...left])
     const last = followed.find((other) => !hasLocationOf(database, other))
     const replaced = followed.filter(
       (other) => hasLocationOf(database, other) || (other !== last && nowMs - other.newest.createdMs > silenceMs)
@@ -109,7 +121,9 @@ export function retainedTogether(backups: readonly Described[], nowMs: number): 
 /** The databases that have no relation to the one with the newest backup, or that make backups beside their original. */
 export function rivalsOfNewest(databases: readonly BackedUp[]): BackedUp[] {
   const [newest, ...others] = databases
-  return newest === undefined ? [] : others.filter((one) => !follows(newest, one) && !descendsFrom(one, newest))
+  if (newest === undefined) return []
+  const followed = new Set(followedBy(newest, others))
+  return others.filter((one) => !followed.has(one) && !descendsFrom(one, newest))
 }
 
 /** As in "1-3,7". REQUIRES: the oldest backup comes first. */

@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { databasesOf, retainedTogether, rivalsOfNewest } from '../../../../lib/backup/copies/databases.ts'
 import { backups, open, pruneBackups, repair, restore } from '../../../../lib/index.ts'
 import { scratch } from '../../../support/directory.ts'
 
@@ -130,4 +131,17 @@ test('the generations of restoreIfMissing are one database, also if some make no
   }
   expect((await restore(at('backups'), at('restored'))).id).toBe(4)
   expect((await pruneBackups(at('backups'), { keep: 1 })).removed).toEqual([1, 2, 3])
+})
+
+test('a database follows more generations than its lineage names', () => {
+  const generations = Array.from({ length: 200 }, (_, id) => ({
+    id,
+    createdMs: 0,
+    database: `database ${id}`,
+    location: `host ${id}`,
+    lines: Array.from({ length: Math.min(id + 1, 66) }, (_, back) => `line ${id - back}`),
+    isUnwritten: false
+  }))
+  expect(rivalsOfNewest(databasesOf(generations))).toHaveLength(0)
+  expect(retainedTogether(generations, 8 * 86_400_000).map(({ length }) => length)).toEqual([199, 1])
 })
