@@ -9,7 +9,14 @@ import { isCold } from '../buckets/cold.ts'
 import { OutageWait } from '../buckets/outage.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText, openCatalogue } from './catalogue.ts'
-import { type Described, databasesOf, retainedTogether, rivalsOfNewest, severalDatabases } from './databases.ts'
+import {
+  clonesOf,
+  type Described,
+  databasesOf,
+  retainedTogether,
+  rivalsOfNewest,
+  severalDatabases
+} from './databases.ts'
 import { withDisk } from './environment.ts'
 import { KeyCheck, type VerifiedEncryption } from './key-check.ts'
 import { type StorageKeyOptions, storageKeyOptionNames } from './keyring.ts'
@@ -187,15 +194,22 @@ export async function catalogueOf(repository: BackupRepository, id?: number): Pr
     const file = pick(repository.place, files, id)
     const read = await repository.read(file)
     if (read?.error !== undefined) throw read.error
-    if (read !== undefined && id === undefined && files.length > 1) await refuseSeveralDatabases(repository)
+    if (read !== undefined && id === undefined && files.length > 1)
+      await refuseSeveralDatabases(repository, read.catalogue)
     if (read !== undefined) return read.catalogue
     removed.add(file.name)
   }
 }
 
-async function refuseSeveralDatabases(repository: BackupRepository): Promise<void> {
-  const databases = databasesOf(describedOf((await repository.inventory()).listed))
-  if (rivalsOfNewest(databases).length > 0) throw severalDatabases(repository.place, databases)
+async function refuseSeveralDatabases(repository: BackupRepository, newest: Catalogue): Promise<void> {
+  const { listed } = await repository.inventory()
+  const databases = databasesOf(describedOf(listed))
+  const [first, ...others] = databases
+  if (first === undefined) return
+  const read = async (id: number) => (await repository.read(pick(repository.place, listed, id)))?.catalogue
+  const clones = await clonesOf(first, newest, read)
+  if (clones.length > 1 || rivalsOfNewest(databases).length > 0)
+    throw severalDatabases(repository.place, [...clones, ...others])
 }
 
 /** The result of `verifyBackup`. */

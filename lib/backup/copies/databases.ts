@@ -9,10 +9,12 @@
 //    follows, and prunes its backups, only if it runs at the same location.
 // 4. A program may restore its database at each start on a new host. To bound its backups, a database also replaces the
 //    earlier generations that have made no backup for a week, but never the last generation before itself.
+// 5. Clones of a disk are one database, but each writes in its own sessions. A restore asks if a backup has writes that
+//    the newest one lacks, unless the directory was rolled back: it has the same location, and the two have not taken turns.
 
 import { invalid, type VarveError } from '../../base/errors.ts'
-import { unnamed } from '../../base/resume-token.ts'
-import { ancestryOf } from '../../engine/tree/lineage.ts'
+import { type ResumePoint, unnamed } from '../../base/resume-token.ts'
+import { ancestryOf, isInHistory, pointAt } from '../../engine/tree/lineage.ts'
 import type { Catalogue } from './catalogue.ts'
 
 /** Where the data of a backup has come from. */
@@ -22,6 +24,8 @@ export interface Descent {
   readonly lines: readonly string[]
   /** Whether it is a copy without writes of its own. */
   readonly isUnwritten: boolean
+  /** Its last write. The copy of a member has none, because a cluster has only one history. */
+  readonly point?: ResumePoint | undefined
 }
 
 export function descentOf({
@@ -30,7 +34,8 @@ export function descentOf({
   flushed
 }: Pick<Catalogue, 'database' | 'lineage' | 'flushed'>): Descent {
   const isUnwritten = lineage?.line !== unnamed && lineage?.fork?.sequence === flushed.sequence
-  return { database, lines: ancestryOf(lineage), isUnwritten }
+  const point = lineage === undefined || lineage.line === unnamed ? undefined : pointAt(lineage, flushed.sequence)
+  return { database, lines: ancestryOf(lineage), isUnwritten, point }
 }
 
 export interface Described extends Descent, Pick<Catalogue, 'id' | 'createdMs' | 'location' | 'firstId'> {}
@@ -126,6 +131,26 @@ export function rivalsOfNewest(databases: readonly BackedUp[]): BackedUp[] {
   return others.filter((one) => !followed.has(one) && !descendsFrom(one, newest))
 }
 
+const divergesFrom = ({ point }: Described, { lineage, flushed }: Catalogue): boolean =>
+  lineage !== undefined && point?.line === lineage.line && !isInHistory(point, lineage, flushed.sequence)
+
+/** Splits a database into the history of its `newest` backup, and the backups of its clones if it has any. */
+export async function clonesOf(
+  database: BackedUp,
+  newest: Catalogue,
+  read: (id: number) => Promise<Catalogue | undefined>
+): Promise<BackedUp[]> {
+  const others = database.backups.filter((one) => one.id < newest.id && divergesFrom(one, newest))
+  const last = others.at(-1)
+  if (last === undefined) return [database]
+  const own = database.backups.filter((one) => !others.includes(one))
+  const clones = [backedUp(own), backedUp(others)]
+  const locations = new Set(own.map(({ location }) => location))
+  if (others.some(({ location }) => location === undefined || !locations.has(location))) return clones
+  const other = await read(last.id)
+  return other !== undefined && own.some((one) => one.id < last.id && divergesFrom(one, other)) ? clones : [database]
+}
+
 /** As in "1-3,7". REQUIRES: the oldest backup comes first. */
 export function numbersText(backups: readonly { readonly id: number }[]): string {
   const runs: [first: number, last: number][] = []
@@ -143,7 +168,7 @@ export function severalDatabases(place: string, databases: readonly BackedUp[]):
     return `\n  database ${database}: backups ${numbersText(backups)}; the newest is ${id}, made ${made}`
   })
   return invalid(
-    `${place} has backups of several databases. Choose one by its number, with --backup or the option backup:${lines.join('')}\n` +
+    `${place} has backups of several databases, or of clones of one. Choose one by its number, with --backup or the option backup:${lines.join('')}\n` +
       'Remove those of a database that is gone with "npx --no-install varve backups <dest> --remove <numbers>" or pruneBackups.'
   )
 }

@@ -99,7 +99,7 @@ const otherWriterMs = 7 * 86_400_000
 
 const otherWriter = (place: string, others: readonly BackupInfo[]): string =>
   `The backups ${others.map(({ id }) => id).join(', ')} in ${place} come from a copy of this database on another host or ` +
-  'path, and are kept. Unless this server has moved, give the copy its own backup.dir: a restore takes the newest backup of either.'
+  'path, and are kept. Unless this server has moved, give the copy its own backup.dir.'
 
 const otherDatabase = (place: string, numbers: string): string =>
   `The backups ${numbers} in ${place} are of another database, and are kept. If this server has lost its data, stop it and ` +

@@ -1,5 +1,5 @@
 // The backups of several databases in one place: which ones are pruned together, and when a restore asks.
-import { rmSync } from 'node:fs'
+import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
@@ -110,6 +110,36 @@ describe.each([
       await backUp(name, 1, false)
     }
     expect([await ids(), (await restoreTo('restored')).id]).toEqual([[2, 3], 3])
+  })
+
+  test('a restore asks between clones of a disk that have both gone on', async () => {
+    await backUp('data')
+    cpSync(at('data'), at('clone'), { recursive: true })
+    await backUp('data')
+    await backUp('clone')
+    await expect(restoreTo('restored')).rejects.toThrow(/backups 3; the newest is 3.*backups 2; the newest is 2/s)
+    await pruneBackups(dest(), { ...bucket, remove: [3] })
+    expect((await restoreTo('restored')).id).toBe(2)
+  })
+
+  test('a restore does not ask after a move or a rollback, but if clones at one location take turns', async () => {
+    const backUpAtData = async (name: string) => {
+      renameSync(at(name), at('data'))
+      await open(at('data'), storage).then(async (db) => {
+        await db.put('by', name)
+        await db.backup(dest(), bucket)
+        await db.close()
+      })
+      renameSync(at('data'), at(name))
+    }
+    await backUp('disk')
+    cpSync(at('disk'), at('snapshot'), { recursive: true })
+    await backUpAtData('disk')
+    expect((await restoreTo('moved')).id).toBe(2)
+    await backUpAtData('snapshot')
+    expect((await restoreTo('rolled back')).id).toBe(3)
+    await backUpAtData('disk')
+    await expect(restoreTo('unknown')).rejects.toThrow(/backups 1-2,4; .*backups 3; /s)
   })
 
   test('a repaired database stays the same', async () => {
