@@ -7,6 +7,7 @@
 import { invalid, VarveError } from '../../base/errors.ts'
 import { accessOf } from '../../disk/access.ts'
 import { readIdentity } from '../../disk/identity.ts'
+import { ancestryOf } from '../../engine/tree/lineage.ts'
 import { bytesOf, filesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import { OutageWait } from '../buckets/outage.ts'
@@ -104,8 +105,10 @@ export async function backup(
   }
 }
 
-function firstIdOf(listed: readonly Listed[], database: string): number | undefined {
-  const oldest = listed.find(({ catalogue }) => catalogue?.database === database)
+// A member keeps its IDENTITY when its cluster is recovered, but its backups then come after those of the lost members.
+function firstIdOf(listed: readonly Listed[], database: string, lineage: Version['lineage']): number | undefined {
+  const [line] = ancestryOf(lineage)
+  const oldest = listed.find(({ catalogue }) => catalogue?.database === database && catalogue.lines[0] === line)
   return oldest?.catalogue?.firstId ?? oldest?.id
 }
 
@@ -150,7 +153,7 @@ class BackupRun implements TableSink {
       const described = {
         createdMs: clock(),
         database,
-        firstId: base.id === undefined ? firstIdOf(this.#earlier, database) : undefined,
+        firstId: base.id === undefined ? firstIdOf(this.#earlier, database, lineage) : undefined,
         flushed,
         options,
         lineage,

@@ -47,7 +47,7 @@ export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'timeAn
   readonly database: string
   /** Where the database ran (`locationOf`). Version 0.3.0 and temporary copies do not write it. */
   readonly location?: string | undefined
-  /** The number of the database's first backup in this place, if that is an earlier one. Not up to version 0.8.0. */
+  /** The number of the first backup of this database and lineage in this place, if that is an earlier one. Not up to version 0.8.0. */
   readonly firstId?: number | undefined
   /** Only in a base of an archive: the number and lineage of its timeline. Version 0.3.0 does not write it. */
   readonly timeline?: { readonly series: number; readonly line: string } | undefined

@@ -5,6 +5,8 @@ import { pathToFileURL } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { databasesOf, retainedTogether, rivalsOfNewest } from '../../../../lib/backup/copies/databases.ts'
 import { backups, open, pruneBackups, repair, restore } from '../../../../lib/index.ts'
+import { becomeMember, openMember } from '../../../../lib/member/member.ts'
+import { Survivor } from '../../../../lib/member/survivor.ts'
 import { scratch } from '../../../support/directory.ts'
 
 let root: string
@@ -174,4 +176,23 @@ test('a database follows more generations than its lineage names', () => {
   }))
   expect(rivalsOfNewest(databasesOf(generations))).toHaveLength(0)
   expect(retainedTogether(generations, 8 * 86_400_000).map(({ length }) => length)).toEqual([199, 1])
+})
+
+test('a recovered cluster follows the backups of its lost members', async () => {
+  const backUp = async (name: string) => {
+    await using member = await openMember(at(name))
+    await member.database.backup(at('backups'))
+    await pruneBackups(at('backups'), { keep: 2 })
+  }
+  for (const memberId of [1, 2]) {
+    await becomeMember(at(String(memberId)), { clusterId: 'before', memberId, membership: {} })
+    await backUp(String(memberId))
+  }
+  {
+    await using survivor = await Survivor.open(at('1'))
+    await survivor.refound('after', {})
+  }
+  await backUp('1')
+  await backUp('1')
+  expect((await restore(at('backups'), at('restored'))).id).toBe(4)
 })
