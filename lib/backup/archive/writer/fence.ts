@@ -17,7 +17,7 @@ import { following, type Link } from '../log/log-object.ts'
 import { conflict } from './succession.ts'
 
 export const fenceTimeoutMs = 10_000
-const pollMs = { writer: 250, restore: 50 } as const
+const pollMs = { writer: 250, restore: 50, expiry: 1_000 } as const
 /** The time that a writer gets beyond its interval, to find the fence and upload. */
 const lastUploadMs = 1_000
 /** A restore does not wait for a writer with a longer interval. */
@@ -37,7 +37,7 @@ export const fenced = ({ bucket }: Chain): VarveError =>
   new VarveError(
     'VARVE_ARCHIVE_CONFLICT',
     `Another database is taking over the archive ${bucket.url}, so this database refuses writes. Send them to the other one. ` +
-      `If that does not start, writes resume within ${fenceTimeoutMs / 1000} seconds.`
+      `If that does not start, writes resume after about ${fenceTimeoutMs / 1000} seconds.`
   )
 
 /** @see LogObjectHeader.nextMs */
@@ -135,6 +135,15 @@ export class FenceWait {
   /** Whether the last fence that was seen has time left. */
   get isRunning(): boolean {
     return timers.monotonicMs() < this.#expiresMs
+  }
+
+  /** Resolves to true when the fence has expired, and the writer has had the time for one more look at the bucket. */
+  async expiry({ signal }: Chain): Promise<boolean> {
+    for (;;) {
+      const wasRunning = this.isRunning
+      if ((await sleep(timers, pollMs.expiry, signal)) === 'interrupted') return false
+      if (!wasRunning && !this.isRunning) return true
+    }
   }
 
   async pause({ signal }: Chain): Promise<void> {

@@ -331,6 +331,7 @@ export class Uploader {
   async #giveWay(chain: Chain, fence: Link): Promise<false> {
     const { admission, local } = this.#context
     const refusal = admission.refusal ?? fenced(chain)
+    if (refusal !== admission.refusal) void this.#acceptAfterFence(chain, refusal)
     if (isInviting(fence) && (await this.writers.mayContinue(fence))) {
       await admission.refuseFurther(refusal)
       await this.#checkKey(chain, fence)
@@ -340,6 +341,12 @@ export class Uploader {
     admission.refuse(refusal)
     await this.#fence.pause(chain)
     return false
+  }
+
+  // A request to a silent bucket takes minutes to fail, and an outage stops no write.
+  async #acceptAfterFence(chain: Chain, refusal: VarveError): Promise<void> {
+    const { admission } = this.#context
+    if ((await this.#fence.expiry(chain)) && admission.refusal === refusal) admission.accept()
   }
 
   /** Begins a timeline after whatever the archive has. Resolves to false if the other writer has uploaded first. */

@@ -1,20 +1,28 @@
 // A database that has lost its archive acknowledges no write, until it takes the archive over again.
 import { cpSync } from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, test, vi } from 'vitest'
 import { timers } from '../../../../lib/base/timers.ts'
 import { archiveSpans, type Database, type OpenOptions, open } from '../../../../lib/index.ts'
 import { errorReply } from '../../../support/buckets/mock-s3.ts'
 import { holdTime } from '../../../support/buckets/time.ts'
 import { scratch } from '../../../support/directory.ts'
-import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
+import { type ArchiveWorld, archiveWorld, openDeniedAfterFence } from '../../support/archives.ts'
 
 const conflict = { code: 'VARVE_ARCHIVE_CONFLICT' }
 const restoreIfMissing = true
 
+/** A writer that looks at the bucket only when it is asked to. The end of its first base backup would start a round. */
+async function quietWriter(world: ArchiveWorld, options: OpenOptions<'utf8', 'utf8'> = {}): Promise<Database> {
+  const first = await world.open()
+  await first.close()
+  return world.open(first.path, {}, options)
+}
+
 /** `old` has written a, and `next` has replaced it and written b. `old` does not know that yet. */
 async function replaced(options: OpenOptions<'utf8', 'utf8'> = {}) {
   const world = await archiveWorld()
-  const old = await world.open(scratch(), {}, options)
+  const old = await quietWriter(world, options)
   await world.write(old, 'a')
   const next = await world.open(scratch(), { restoreIfMissing })
   await world.write(next, 'b')
@@ -158,6 +166,21 @@ describe('takeOverArchive', () => {
     expect(await world.keysAt()).toEqual(await otherAgain.keys().all())
   })
 
+  test('works after the log has dropped the writes that the archive lacks', async () => {
+    const { world, old } = await replaced()
+    await old.close()
+    const unarchived = await world.open(old.path, {}, { archive: undefined })
+    await unarchived.put('c', 'c')
+    await unarchived.compact()
+    await unarchived.close()
+    const again = await world.open(old.path)
+    await learn(again)
+    expect(Reflect.get(again, 'components').log.state().firstIndex).toBeGreaterThan(2)
+    await again.takeOverArchive()
+    await world.write(again, 'd')
+    expect(await world.keysAt()).toEqual([...'acd'])
+  })
+
   test('begins no timeline without a conflict, and leaves a conflict while the bucket fails', async () => {
     const { world, old, next } = await replaced()
     await next.takeOverArchive()
@@ -173,10 +196,7 @@ describe('takeOverArchive', () => {
 test('a new container gets the writes that the old one has acknowledged before it saw the fence', async () => {
   const world = await archiveWorld({ intervalMs: 1000 })
   const time = holdTime()
-  // `close` completes the first base backup, whose end would start a round of uploads.
-  const first = await world.open()
-  await first.close()
-  const old = await world.open(first.path)
+  const old = await quietWriter(world)
   await world.write(old, 'a')
   await old.put('b', 'b')
   const opening = world.open(scratch(), { restoreIfMissing })
@@ -192,6 +212,26 @@ test('a new container gets the writes that the old one has acknowledged before i
   }
   await expect.poll(messageAfterPause).toContain('has taken over')
   expect([await next.keys().all(), await world.keysAt()]).toEqual([[...'abcd'], [...'abcd']])
+})
+
+test('writes resume after a fence without a successor, although the bucket is silent', async () => {
+  const world = await archiveWorld()
+  const old = await quietWriter(world, world.options({ closeTimeoutMs: 0 }))
+  await world.write(old, 'a')
+  await (await openDeniedAfterFence(world)).close()
+  world.s3.fault = undefined
+  const time = holdTime()
+  void old.flushArchive().catch(() => undefined)
+  await expect.poll(() => old.health).toBe('stopped')
+  world.s3.fault = () => 'hang'
+  const states = new Set<string>()
+  for (let second = 1; second <= 13; second++) {
+    time.advance(1000)
+    await nextTurn()
+    if (second < 10) states.add(old.health)
+  }
+  expect([...states, old.health]).toEqual(['stopped', 'ok'])
+  await old.put('b', 'b')
 })
 
 test('an archive keeps its recorded retention unless keepMs is given', async () => {
