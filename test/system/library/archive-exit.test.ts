@@ -33,7 +33,8 @@ test.each([{}, { shared: true }, { inWorker: true }])('the archive has all write
 
 test('a listener of beforeExit that writes each time is uploaded, and causes no endless loop', async () => {
   const world = await archiveWorld()
-  await job(world, `await db.flushArchive(); process.on('beforeExit', () => db.put('a', 'a'))`)
+  const stderr = await job(world, `await db.flushArchive(); process.on('beforeExit', () => db.put('a', 'a'))`)
+  expect(stderr.match(/before its archive had all writes.*listener of beforeExit/g)).toHaveLength(1)
   expect(await world.keysAt()).toEqual(['a'])
 })
 

@@ -504,10 +504,10 @@ export class Archiver {
     await admission.settled()
     const { bases } = this.#place
     const isNeeded = this.#hasUnsentWrites || (bases.isBusy && bases.outage === undefined)
-    if (!isNeeded || this.#finishing > 0 || this.#conflict !== undefined || this.#exitUploadsLeft-- <= 0) return
-    const cause = await this.#finish()
+    if (!isNeeded || this.#finishing > 0 || this.#conflict !== undefined || this.#exitUploadsLeft < 0) return
+    const cause = this.#exitUploadsLeft-- > 0 ? await this.#finish() : endlessExit()
     if (cause === undefined || this.#isClosed) return
-    this.#exitUploadsLeft = 0
+    this.#exitUploadsLeft = -1
     // A socket that is still connecting would keep the process alive.
     this.#abortWork(exiting)
     if (!isArchiveConflict(cause) && !this.#isRestorable(local.lastIndex))
@@ -569,5 +569,6 @@ export class Archiver {
 }
 
 const closed = (): VarveError => new VarveError('VARVE_CLOSED', 'The database is closed.')
+const endlessExit = (): Error => new Error('A listener of beforeExit writes again and again. Close the database in it.')
 const notLeading = (): VarveError =>
   new VarveError('VARVE_READ_ONLY', 'Only the leader of a cluster uploads to the archive.')
