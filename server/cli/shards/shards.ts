@@ -151,6 +151,9 @@ const rebalanceSubcommand = (): Command =>
       else conclude(flags, fields, ...shardLines(await cluster.status()), 'The shards are balanced.')
     })
 
+const lastShardNote =
+  'With archive.url, it refuses writes unless it was the first shard, whose archive is still there. "varve backup --take-over-archive" ends that.'
+
 const removeSubcommand = (): Command =>
   moving('remove')
     .description(
@@ -177,7 +180,7 @@ const removeSubcommand = (): Command =>
           throw exit(exitCodes.failed, text)
         conclude(flags, fields, text)
       } else if (others.length === 0)
-        conclude(flags, fields, `${name} ${verb} a cluster without shards, with all its keys.`)
+        conclude(flags, fields, `${name} ${verb} a cluster without shards, with all its keys.`, lastShardNote)
       else conclude(flags, fields, `${name} ${verb} removed.${flags.dryRun ? '' : ' Its members can be stopped.'}`)
     })
 
