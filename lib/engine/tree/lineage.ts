@@ -61,10 +61,13 @@ export function predecessorsOf({ line, fork, predecessors = [] }: Lineage = ofEa
 const joined = (newer: readonly string[], older: readonly string[] = []): string[] =>
   [...new Set([...newer, ...older])].slice(0, originsMax)
 
+export const withOrigins = (lineage: Lineage, lines: readonly string[]): Lineage =>
+  lines.length === 0 ? lineage : { ...lineage, origins: joined(lines, lineage.origins) }
+
 /** For a member that continues the data of `former`, which is that of another member or of a former cluster. */
 export function continuing(lineage: Lineage = ofEarlierVersions, former: Lineage): Lineage {
-  const origins = joined(ancestryOf(former), lineage.origins)
-  return { ...lineage, origins, predecessors: joined(predecessorsOf(former), lineage.predecessors) }
+  const predecessors = joined(predecessorsOf(former), lineage.predecessors)
+  return { ...withOrigins(lineage, ancestryOf(former)), predecessors }
 }
 
 /** A copy of a member does not share the cluster's lineage, because it may have entries that were never committed. */
@@ -85,15 +88,11 @@ export function skipped(flushed: FlushedState, random: Random): FlushedState {
   return { ...flushed, index: flushed.index + 1, term: Math.max(1, flushed.term), sequence: flushed.sequence + gap }
 }
 
-// `fork` names only the parent of a copy, and the backups of earlier generations have to be recognised too.
-function withParentAsOrigin(lineage: Lineage): Lineage {
-  const origins = [...new Set(ancestryOf({ ...lineage, line: unnamed }))].slice(0, originsMax)
-  return origins.length === 0 ? lineage : { ...lineage, origins }
-}
-
 /** REQUIRES: the lineage of the version has ended, so all of its entries are in tables. */
 export function withNewLineage(version: Version, random: Random): Version {
-  const before = withParentAsOrigin(lineageOf(version))
+  const ended = lineageOf(version)
+  // `fork` names only the parent of a copy, and the backups of earlier generations have to be recognised too.
+  const before = withOrigins(ended, ancestryOf({ ...ended, line: unnamed }))
   const flushed = skipped(version.flushed, random)
   const origin = pointAt(before, version.flushed.sequence)
   const fork = { origin, sequence: flushed.sequence, ...(before.seal !== undefined && { seal: before.seal }) }

@@ -46,7 +46,7 @@ test('the backup of a follower under load restores one moment on all members', a
   await succeeds('varve verify ./backups', source)
   await Promise.all(members.map((member) => cluster.kill(member)))
   for (const { directory } of members) rmSync(directory, { recursive: true })
-  await succeeds('varve restore ./backups ./data', source)
+  await succeeds('varve restore ./backups ./data --take-over-archive', source)
   await Promise.all(members.map((member) => cluster.restart(member)))
   await succeeds('varve cluster verify', source, 'all 3 members hold the same data')
   const read = async (): Promise<object> => {

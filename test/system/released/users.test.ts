@@ -12,9 +12,10 @@ import { built } from './support/builds.ts'
 const { program: released } = await built('0.8.0')
 const patiently = { timeout: 60_000 }
 const texts = ['+@write', '+@admin', '+@admin -@admin', '+@keyspace', '+@blocking', '-keys +@write', '+@admin -get']
-const requests = withSubcommands(commands).map(
-  ({ name, arity }) => `${name}${' 1'.repeat(Math.max(0, Math.abs(arity) - name.split(' ').length))}`
-)
+const unknownToReleased = ['VARVE.BACKUP TAKEOVER', 'VARVE.CONSOLE']
+const requests = withSubcommands(commands)
+  .filter(({ name }) => !unknownToReleased.includes(name))
+  .map(({ name, arity }) => `${name}${' 1'.repeat(Math.max(0, Math.abs(arity) - name.split(' ').length))}`)
 
 async function allowed(ask: Ask, user: string): Promise<string[]> {
   const replies = await askLines(ask.peer, ...requests.map((request) => `ACL DRYRUN ${user} ${request}`))

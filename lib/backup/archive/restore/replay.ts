@@ -110,7 +110,7 @@ class ReplayedState {
     const { line, sessions } = link.lineage
     const own = { line, sessions: isBelowBase ? (route.base.lineage?.sessions ?? []) : sessions }
     const origins = ancestryOf(this.#version.lineage).filter((one) => one !== line)
-    const lineage = origins.length === 0 ? own : withOrigins(own, origins)
+    const lineage = withOrigins(own, origins)
     this.#version = {
       ...this.#version,
       flushed: last,
