@@ -2,7 +2,6 @@
 
 import { storedKey } from '../bytes/codec.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
-import type { ArchiveOptions } from '../options/archive.ts'
 import {
   type CopiesEncryption,
   encryptionOfAny,
@@ -66,8 +65,8 @@ export function encryptionOfCopies(dest: string, options: ListBackupsOptions): P
 }
 
 /** Rejects if `open` would refuse to create a database beside this archive. @internal */
-export function checkArchiveUnused(archive: ArchiveOptions, directory: string): Promise<void> {
-  return checkUnused(archive, directory)
+export function checkArchiveUnused(dest: string, directory: string, options: ListBackupsOptions): Promise<void> {
+  return checkUnused({ ...options, url: dest }, directory)
 }
 
 /** `refusePlainCopy` for the directory of a database without a key. @internal */

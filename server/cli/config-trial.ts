@@ -177,7 +177,7 @@ async function readArchive(effective: Effective): Promise<Pick<Data, 'fault' | '
   }
   try {
     if (restoreIfMissing) await foldersIn(url, bucket)
-    else await checkArchiveUnused({ url, ...bucket }, resolve(effective.config.storage.dataDir))
+    else await checkArchiveUnused(url, resolve(effective.config.storage.dataDir), bucket)
     return {}
   } catch (error) {
     return { fault: messageOf(error) }

@@ -69,7 +69,7 @@ export async function objectionToEmpty(
   mayBeShard: boolean
 ): Promise<string | undefined> {
   if (url === undefined || restoreIfMissing || mayBeShard) return undefined
-  const objection = await checkArchiveUnused({ url, ...bucket }, directory).then(() => undefined, messageOf)
+  const objection = await checkArchiveUnused(url, directory, bucket).then(() => undefined, messageOf)
   if (objection === undefined) return undefined
   // A server that was never written to has an archive, and its directory counts as empty when it becomes a member.
   const spans = await archiveSpans(url, bucket).catch(() => [])

@@ -23,7 +23,7 @@ export interface BootstrappingOptions {
   /** The last record that was persisted. */
   readonly record?: BootstrapRecord | undefined
   /** Resolves once the record is durable, or else with the reason why the cluster must not be formed. */
-  readonly persist: (record: BootstrapRecord) => Promise<string | void>
+  readonly persist: (record: BootstrapRecord) => Promise<string | undefined>
   readonly mintClusterId: () => string
   readonly clock: Clock
   /** The interval between two statements to a peer. */
