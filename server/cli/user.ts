@@ -45,14 +45,17 @@ const collectPrefix = (value: string, before: readonly string[] = []): string[] 
 const collect = (value: string, before: readonly string[] = []): string[] => [...before, value]
 
 /** Releases up to 0.8.0 take these in the same sense. */
-const roleRules = { none: ['-@all'], read: ['+@read'], write: ['+@read', '+@write'], admin: ['+@all'] } as const
+const roleRules = { none: [], read: ['+@read'], write: ['+@read', '+@write'], admin: ['+@all'] } as const
 
 const namesKeys = ({ prefix, readPrefix, writePrefix }: AddFlags): boolean =>
   (prefix ?? readPrefix ?? writePrefix) !== undefined
 
+const ofPubsub = /^(@all|@pubsub|pubsub(\|.+)?|[ps]?(un)?subscribe|s?publish)$/i
+
 function withDefaults(flags: AddFlags): AddFlags {
   const prefix = flags.prefix ?? (namesKeys(flags) ? [] : [''])
-  return { role: 'read', channel: prefix, ...flags, prefix }
+  const hasChannels = flags.role !== 'none' || flags.allow?.some((name) => ofPubsub.test(name))
+  return { role: 'read', channel: hasChannels ? prefix : [], ...flags, prefix }
 }
 
 /** The rules that replace what the flags name. `before` are the user's rules for commands. */
@@ -65,8 +68,8 @@ function rulesOf(flags: AddFlags, before: readonly string[]): string[] {
     ...readPrefix.map((text) => `%R~${text}*`),
     ...writePrefix.map((text) => `%W~${text}*`),
     ...(channel === undefined ? [] : ['resetchannels', ...channel.map((text) => `&${text}*`)]),
-    // `-@all` alone would leave the rules that forbid commands without a role.
-    ...(role === undefined ? [] : ['+@all', '-@all', ...roleRules[role], ...denied]),
+    // `+@all` ends the earlier rules, and `-@read` leaves the role none. `-@all` would also forbid pub/sub.
+    ...(role === undefined ? [] : ['+@all', '-@read', ...roleRules[role], ...denied]),
     ...allow.map((name) => `+${name}`),
     ...(deny ?? []).map((name) => `-${name}`)
   ]
@@ -120,7 +123,7 @@ const addSubcommand = (): Command =>
     .option('--deny <name>', 'forbid a command or an @category; may be repeated', collect)
     .option(
       '--channel <text>',
-      'allow only channels with this prefix; may be repeated (default for a new user: those of --prefix, or all if it has all keys)',
+      'allow only channels with this prefix; may be repeated (default for a new user: those of --prefix, or all if it has all keys; none with --role none, unless --allow names a command of pub/sub)',
       collectPrefix
     )
     .addHelpText(

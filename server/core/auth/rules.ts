@@ -7,7 +7,8 @@
 //   ~app:* allkeys resetkeys                 grant keys by prefix (without the star: one key), grant all, revoke all
 //   %R~app:* %W~app:* %RW~app:*              grant keys only for reading, only for writing, or for both
 //   &news:* allchannels resetchannels        the same for channels
-//   +@read +@write +@admin +@all -@all       allow the commands that read, write or administer, all, or none of them
+//   +@read +@write +@admin +@all             allow the commands that read, write or administer, or all
+//   -@all                                    forbid those three categories and pub/sub
 //   -@admin -@write -@read                   lower the role to the one before it
 //   +@string -@dangerous +get -client|kill   allow or forbid a category, a command or a subcommand (command-changes.ts)
 //   sanitize-payload skip-sanitize-payload   nothing, because RESTORE checks every payload

@@ -106,6 +106,23 @@ describe('users', () => {
     await root(['user', 'del', 'eve'])
   })
 
+  test.each([
+    [['--role none'], '~* -@read'],
+    [['--role none --prefix a: --allow get'], '~a:* -@read +get'],
+    [['--role none --channel x'], '~* &x* -@read'],
+    [['--role none --channel x --allow subscribe'], '~* &x* -@read +subscribe'],
+    [['--role none --allow PSUBSCRIBE'], '~* &* -@read +psubscribe'],
+    [['--role none --prefix a: --allow @pubsub'], '~a:* &a:* -@all +@pubsub'],
+    [['--role none --channel x', '--role write'], '~* &x* +@read +@write'],
+    [['--role write', '--role none', '--role read'], '~* &* +@read'],
+    [['--role none --deny @pubsub', '--role read'], '~* +@read -@pubsub']
+  ])('get channels and their commands by %j', async (calls, rules) => {
+    for (const flags of calls) expect((await root(['user', 'add', 'nn', ...flags.split(' ')], 'pw')).code).toBe(0)
+    const { stdout } = await root(['user', 'list'])
+    await root(['user', 'del', 'nn'])
+    expect(/^nn on (.*)$/m.exec(stdout)?.[1]).toBe(rules)
+  })
+
   test('need a password and a plain prefix', async () => {
     expect((await root(['user', 'add', 'bob'], '\n')).stderr).toBe('A password is not empty.\n')
     expect((await root(['user', 'add', 'bob', '--prefix', 'a*'], 'pw\n')).code).toBe(2)

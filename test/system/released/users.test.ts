@@ -11,7 +11,10 @@ import { built } from './support/builds.ts'
 
 const { program: released } = await built('0.8.0')
 const patiently = { timeout: 60_000 }
-const texts = ['+@write', '+@admin', '+@admin -@admin', '+@keyspace', '+@blocking', '-keys +@write', '+@admin -get']
+const texts = [
+  ...['+@write', '+@admin', '+@admin -@admin', '+@keyspace', '+@blocking', '-keys +@write', '+@admin -get'],
+  ...['-@all +get', '-@all +subscribe', '-@all +@read', '-@all -@pubsub +@write']
+]
 const unknownToReleased = ['VARVE.BACKUP TAKEOVER', 'VARVE.CONSOLE']
 const requests = withSubcommands(commands)
   .filter(({ name }) => !unknownToReleased.includes(name))

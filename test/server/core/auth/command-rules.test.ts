@@ -46,6 +46,25 @@ describe('commands', () => {
     }
   })
 
+  test.each([
+    ['-@all +get', ''],
+    ['nocommands +@read +@write', ''],
+    ['+subscribe -@all', ''],
+    ['-@all +subscribe', 'SUBSCRIBE'],
+    ['-@all +@pubsub', 'PUBLISH SPUBLISH SUBSCRIBE PSUBSCRIBE SSUBSCRIBE'],
+    ['-@all +@all', 'PUBLISH SPUBLISH SUBSCRIBE PSUBSCRIBE SSUBSCRIBE'],
+    ['+@read +@write', 'PUBLISH SPUBLISH SUBSCRIBE PSUBSCRIBE SSUBSCRIBE']
+  ])('of pub/sub, %s allows "%s"', async (rules, expected) => {
+    const { admin, ada } = await start('~* &*')
+    expect(await admin(`ACL SETUSER ada ${rules}`)).toBe('+OK')
+    const allowed: string[] = []
+    for (const name of ['PUBLISH', 'SPUBLISH', 'SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE'])
+      if ((await admin(`ACL DRYRUN ada ${name} a b`)) === '+OK') allowed.push(name)
+    expect(allowed.join(' ')).toBe(expected)
+    for (const request of ['PING', 'HELLO 2', 'CLIENT SETNAME a', 'SELECT 0', 'INFO', 'MULTI', 'EXEC'])
+      expect(await ada(request), request).not.toMatch(/^-/)
+  })
+
   test('a later command is covered by its flags and its group', () => {
     const later: CommandDescription = { name: 'LATER', arity: 1, flags: ['write'], group: 'string', summary: '' }
     expect(canRun({ role: 'write', rules: ['-@dangerous'] }, later)).toBe(true)

@@ -11,25 +11,29 @@ describe('rules', () => {
     ['on ~app:* &news +@read', 'on ~app:* &news +@read'],
     ['allkeys allchannels +@all', 'off ~* &* +@all'],
     ['+@all -@admin', 'off +@read +@write'],
-    ['+@admin -@admin', 'off -@all'],
-    ['+@write', 'off -@all +@write'],
+    ['+@admin -@admin', 'off -@read'],
+    ['+@write', 'off -@read +@write'],
     ['+@read +@admin', 'off +@read +@admin'],
     ['+@admin +@write +@read', 'off +@all'],
-    ['+@connection +@read +@write', 'off -@all +@connection +@read +@write'],
-    ['+@blocking', 'off -@all +@blocking -changes'],
+    ['+@connection +@read +@write', 'off -@read +@connection +@read +@write'],
+    ['+@blocking', 'off -@read +@blocking -changes'],
     ['+@read +@blocking', 'off +@read +@blocking'],
     ['+@all -@write', 'off +@read'],
     ['+@write +@read', 'off +@read +@write'],
-    ['+@write -@read', 'off -@all'],
-    ['~a ~b* ~a resetkeys ~c', 'off ~c -@all'],
-    ['on +@all ~* reset', 'off -@all'],
+    ['+@write -@read', 'off -@read'],
+    ['~a ~b* ~a resetkeys ~c', 'off ~c -@read'],
+    ['on +@all ~* reset', 'off -@read'],
     ['ON +@READ', 'on +@read'],
     ['+@all -@dangerous +INFO', 'off +@all -@dangerous +info'],
     ['+@all -get +get -get -client|id', 'off +@all -get -client|id'],
     ['+@read -keys +@write', 'off +@read -keys +@write'],
     ['+@read -keys allcommands', 'off +@all'],
     ['+@all -get -@pubsub +set nocommands', 'off -@all -@pubsub'],
-    ['%R~a* %w~b %RW~c* %R~d %W~d ~e %R~e', 'off %R~a* %W~b ~c* ~d ~e -@all']
+    ['-@all +get', 'off -@all -@pubsub +get'],
+    ['-@all +@pubsub', 'off -@all +@pubsub'],
+    ['-@all +@read +@write', 'off +@read +@write -@pubsub'],
+    ['-@all +@read -@read', 'off -@all -@pubsub'],
+    ['%R~a* %w~b %RW~c* %R~d %W~d ~e %R~e', 'off %R~a* %W~b ~c* ~d ~e -@read']
   ])('%s gives %s', async (text, after) => {
     const ruled = await applyRules(newUser('ada'), rules(text), commands)
     expect('user' in ruled ? rulesOf(ruled.user, commands).join(' ') : ruled).toBe(after)
@@ -54,6 +58,17 @@ describe('rules', () => {
   ])('%s is refused', async (text, fault) => {
     expect(await applyRules(newUser('ada'), rules(text), commands)).toEqual({ fault })
   })
+
+  test.each(['', '+get', '+@write', '-info', '+@pubsub', '-@all', '-@all +subscribe', '-@all +@read', '-publish'])(
+    'the listed rules of "%s" make the same user',
+    async (text) => {
+      const ruled = await applyRules(newUser('ada'), rules(`on ~* &* ${text}`.trim()), commands)
+      if (!('user' in ruled)) throw new Error(ruled.fault)
+      const listed = rules(rulesOf(ruled.user, commands).join(' '))
+      const blank = { ...newUser('ada'), hashing: ruled.user.hashing }
+      expect(await applyRules(blank, listed, commands)).toEqual(ruled)
+    }
+  )
 
   test('passwords can be added and removed', async () => {
     const user = newUser('ada')

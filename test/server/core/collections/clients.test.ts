@@ -141,7 +141,7 @@ test('the roles of users that varve 0.2.0 has stored, and the categories, cover 
   const requests = types.flatMap((type) => examplesOf(verbs[type].group, 'key'))
   const namesOf = (some: readonly Words[]) => some.map(([name]) => name as string)
   const allowedBy = async (...rules: string[]): Promise<string[]> => {
-    await call('ACL', 'SETUSER', 'ada', '-@all', ...rules)
+    await call('ACL', 'SETUSER', 'ada', '+@all', '-@read', ...rules)
     const replies = await Promise.all(requests.map((words) => call('ACL', 'DRYRUN', 'ada', ...words)))
     return namesOf(requests.filter((_, i) => replies[i] === 'OK'))
   }
