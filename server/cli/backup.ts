@@ -218,7 +218,7 @@ export const backupsCommand = (): Command =>
       examples(
         'varve backups /mnt/backups',
         'varve backups s3://bucket/orders',
-        'varve backups /mnt/backups --remove 1-7',
+        'varve backups /mnt/backups --remove 1-2',
         'varve verify /mnt/backups'
       )
     )

@@ -79,10 +79,10 @@ export function exportCommand(): Command {
     .addHelpText(
       'after',
       examples(
-        'varve export all.jsonl',
+        'varve export all.jsonl --db 0',
         'varve export dump.rdb',
-        'varve export users.csv --prefix user:',
-        'varve export - --format jsonl | gzip > all.jsonl.gz'
+        'varve export users.csv --prefix user: --db 0',
+        'varve export - --db 0 --format jsonl | gzip > all.jsonl.gz'
       )
     )
   for (const option of rangeOptions()) command.addOption(option)
