@@ -60,7 +60,7 @@ async function refuseShard(directory: string): Promise<void> {
   throw exit(
     exitCodes.failed,
     `${directory} belongs to a shard, whose slots may have moved since. Choose the survivor with --dry-run, then run ` +
-      `"varve checkpoint ${directory} <target> --take-over-archive" and "varve shards rejoin <target>".`
+      `"varve checkpoint ${directory} <target>" and "varve shards rejoin <target>".`
   )
 }
 

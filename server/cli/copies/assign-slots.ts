@@ -51,10 +51,7 @@ async function recordOfCopy(dir: string, adviceIfUnsharded: string): Promise<Sha
   const record = await recordAt(dir, key).catch(fail)
   if (record === undefined) throw exit(exitCodes.usage, `${dir} is not a copy of a shard. ${adviceIfUnsharded}`)
   if ((await ownerOf(dir, undefined, key).catch(fail))?.member === undefined) return record
-  throw exit(
-    exitCodes.usage,
-    `${dir} belongs to a member. Use a copy of it: "varve checkpoint ${dir} <target>", with --take-over-archive if it replaces its shard.`
-  )
+  throw exit(exitCodes.usage, `${dir} belongs to a member. Use a copy of it: "varve checkpoint ${dir} <target>".`)
 }
 
 const unshardedAdvice = (dir: string): string =>
@@ -111,7 +108,7 @@ export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promi
   const done = []
   for (const [at, dir] of dirs.entries()) {
     const assignment = shards[at] as Assignment
-    const deletedKeys = await applyWithProgress(dir, assignment)
+    const deletedKeys = await applyWithProgress(dir, { ...assignment, takeOverArchive: true })
     done.push({
       name: shardNameOf(assignment.record),
       dir,

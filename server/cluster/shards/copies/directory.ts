@@ -5,10 +5,10 @@
 import { existsSync } from 'node:fs'
 import { readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type CopyOptions, open } from '../../../../lib/index.ts'
+import { type CopyOptions, open, type TakeoverOption } from '../../../../lib/index.ts'
 import { invalid, VarveError } from '../../../../lib/internal/base.ts'
 import { markKey, recordPrefix } from '../../../../lib/internal/indexes.ts'
-import { Database, type KeyOption, keyOption } from '../../../../lib/internal/tools.ts'
+import { allowTakeover, Database, type KeyOption, keyOption } from '../../../../lib/internal/tools.ts'
 import { slotsIn } from '../../../base/topology/shards/map.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../../../base/topology/shards/record.ts'
 import { maskOf, type Slots, without } from '../../../base/topology/shards/slot-set.ts'
@@ -81,7 +81,11 @@ export async function refuseShardAt(directory: string, key: KeyOption): Promise<
  */
 export async function applyAssignment(
   directory: string,
-  { record, kept }: { readonly record: ShardRecord | undefined; readonly kept: Slots },
+  {
+    record,
+    kept,
+    takeOverArchive
+  }: { readonly record: ShardRecord | undefined; readonly kept: Slots } & TakeoverOption,
   { encryptionKey, ...options }: CopyOptions & KeyOption = {}
 ): Promise<number> {
   const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
@@ -101,6 +105,7 @@ export async function applyAssignment(
   await (record === undefined ? db.system.del(restoredKey) : db.system.put(restoredKey, true))
   await (record === undefined ? db.system.del(shardRecordKey) : db.system.put(shardRecordKey, record))
   await db.flush()
+  if (takeOverArchive) await allowTakeover(db as Database<unknown, unknown>)
   if (record !== undefined) await writeFile(join(directory, markName), '', { flush: true })
   return deleted
 }
