@@ -44,7 +44,9 @@ export async function checkShards(work, script, containerOf) {
   expect('the added nodes are locked down like the first', new Set(settings).size === 1)
   docker('kill', docker('ps', '--quiet', '--filter', `name=^${project}[-_]etcd`), ...[1, 4, 7].map(containerOf))
   await until('all keys are served without etcd and one node of each shard', () => hasKeys(varve))
-  expect('the status says that etcd is away', statusBy(varve).etcd?.isAvailable === false)
+  // A killed container closes no connection in time, so its absence may show only when a request times out.
+  const ms = await until('the status says that etcd is away', () => statusBy(varve).etcd?.isAvailable === false)
+  expect('the status says that etcd is away', true, `after ${(ms / 1000).toFixed(1)} s`)
   script(plain, 'down', '--volumes')
   checkSecure(work, script)
 }
