@@ -85,9 +85,9 @@ async function restore(dest: string, dir: string, flags: RestoreFlags): Promise<
   if (flags.json) return printJson(restored)
   if ('shards' in restored) return printShards(restored.shards, flags)
   print(`${dir}: ${summaryOf(restored)}`)
-  if (restored.series !== undefined && !flags.takeOverArchive) say(besideArchive)
   const record = await recordAt(dir, await keyFor(dir))
   if (record !== undefined) say(copyAdvice(dir, record))
+  else if (restored.series !== undefined && !flags.takeOverArchive) say(besideArchive)
 }
 
 async function printPlan(dest: string, flags: RestoreFlags): Promise<void> {

@@ -19,6 +19,7 @@ export interface ArchiveContext {
 
 /** A stopping leader waits at most this long for its last upload. */
 const lastUploadMs = 2_000
+const spansMsMax = 30_000
 
 /** The option `onWait` of a server's transfers. */
 export const logWaits =
@@ -72,7 +73,7 @@ export async function objectionToEmpty(
   const objection = await checkArchiveUnused(url, directory, bucket).then(() => undefined, messageOf)
   if (objection === undefined) return undefined
   // A server that was never written to has an archive, and its directory counts as empty when it becomes a member.
-  const spans = await archiveSpans(url, bucket).catch(() => [])
+  const spans = await archiveSpans(url, { ...bucket, signal: AbortSignal.timeout(spansMsMax) }).catch(() => [])
   return spans.length === 1 && spans[0]?.last.sequence === 0 ? undefined : objection
 }
 

@@ -121,6 +121,8 @@ export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promi
   print(
     'Start one member of the shard with its directory, and the others with empty ones. Never start the old directories again.'
   )
+  if (newDirs.length > 0)
+    print('If an empty shard has an old archive, it refuses writes until "varve backup --take-over-archive".')
 }
 
 export async function detach(dir: string, { json }: JsonFlag): Promise<void> {
