@@ -196,7 +196,7 @@ describe('0.3.0', () => {
     {
       await using client = await Client.connect({ port: first.port, valueEncoding: 'json' })
       const { ready } = client.index('mail', 'mail', { unique: true })
-      await client.put('!ann', { mail: 'new' })
+      await expect(client.put('!ann', { mail: 'new' })).rejects.toThrow('its declaration has failed')
       await expect(ready).rejects.toThrow('upgrade the server')
       await expect(client.query({ orderBy: 'mail' })).rejects.toThrow('upgrade the server')
       expect((await varve(['index', 'list', '--port', String(first.port)])).stderr).toContain('upgrade the server')
