@@ -13,6 +13,7 @@ import {
   clonesOf,
   type Described,
   databasesOf,
+  firstIdAmong,
   retainedTogether,
   rivalsOfNewest,
   severalDatabases
@@ -154,7 +155,7 @@ function oldestOfEach(listed: readonly Listed[], keep: number, databaseOf: numbe
     const ids = new Set(backups.map(({ id }) => id))
     if (databaseOf !== undefined && !ids.has(databaseOf)) return []
     // A cold catalogue does not tell its database. One from before the first backup of this database is another's.
-    const sinceId = backups.reduce((first, { id, firstId = id }) => Math.min(first, firstId), Number.POSITIVE_INFINITY)
+    const sinceId = firstIdAmong(backups)
     const mayBeOwn = ({ id, error }: Listed): boolean => error !== undefined && groups.length === 1 && id >= sinceId
     return oldest(
       listed.filter((one) => ids.has(one.id) || mayBeOwn(one)),

@@ -75,10 +75,14 @@ export function databasesOf(backups: readonly Described[]): BackedUp[] {
   return [...byRoot.values()].map(backedUp).sort((a, b) => b.newest.id - a.newest.id)
 }
 
+/** The number of the first of these backups, or of an earlier one of their databases that is pruned. */
+export const firstIdAmong = (backups: readonly Described[]): number =>
+  backups.reduce((first, { id, firstId = id }) => Math.min(first, firstId), Number.POSITIVE_INFINITY)
+
 const backedUp = (backups: readonly Described[]): BackedUp => ({
   backups,
   newest: backups.at(-1) as Described,
-  firstId: backups.reduce((first, { id, firstId = id }) => Math.min(first, firstId), Number.POSITIVE_INFINITY),
+  firstId: firstIdAmong(backups),
   lines: new Set(backups.flatMap(({ lines }) => lines.slice(0, 1))),
   origins: new Set(backups.flatMap(({ lines }) => lines.slice(1)))
 })
