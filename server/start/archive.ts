@@ -63,7 +63,10 @@ export async function restoreMissing(
   }
 }
 
-/** A group that may become a shard has none, because it shares the archive's URL with the shards that it joins. */
+/**
+ * Resolves with the reason why a new cluster must not begin without data beside this archive. A group that may become a
+ * shard is never refused, because it shares the archive's URL with the shards that it joins.
+ */
 export async function objectionToEmpty(
   directory: string,
   { url, bucket, restoreIfMissing }: Effective['config']['archive'],

@@ -44,7 +44,7 @@ export class Writers {
     this.#inheritedIndex = this.#context.local.appendedIndex
   }
 
-  /** Notes the end of the chain, whoever has written it. */
+  /** Notes the end of the chain, also if another database has written it. */
   noteEnd(link: Link | undefined): void {
     this.#recordedKeepMs = link?.writer?.keepMs ?? this.#recordedKeepMs
   }
