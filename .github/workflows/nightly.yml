@@ -43,7 +43,7 @@ jobs:
           qemu-user-static libstdc++6-arm64-cross musl g++-mingw-w64-x86-64-posix wine64 valgrind
           systemd-container debootstrap
       # The checks install Node.js, servers and other programs with micromamba.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - if: matrix.part == 'platforms'

@@ -29,7 +29,7 @@ jobs:
       - run: >
           apt-get update -qq && sed 's/#.*//' scripts/debian-packages.txt | xargs apt-get install -y -qq --no-install-recommends
           docker.io docker-compose valgrind
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: npm run test:long -- --release
