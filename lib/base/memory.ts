@@ -14,10 +14,10 @@ export function fileTextOf(path: string): string {
 const limitIn = (text: string | undefined): number => Number(text) || Number.POSITIVE_INFINITY
 
 /**
- * The lowest limit that the process's cgroup inherits, as from a slice of systemd or a task of ECS. Node.js knows only the
- * group's own limit. Like Node.js, this expects the groups in /sys/fs/cgroup. @internal
+ * The lowest limit of the process's cgroup and its parents, such as a slice of systemd or a task of ECS. Node.js knows only
+ * the group's own limit, and misses that of version 2 if the host also has a hierarchy of version 1. @internal
  */
-export function inheritedLimitBytes(read: (path: string) => string = fileTextOf): number {
+export function cgroupLimitBytes(read: (path: string) => string = fileTextOf): number {
   const memberships = read('/proc/self/cgroup')
   const ofVersion1 = /^\d+:(?:\w+,)*memory(?:,\w+)*:(.*)$/m.exec(memberships)?.[1]
   if (ofVersion1 !== undefined) {
@@ -26,26 +26,24 @@ export function inheritedLimitBytes(read: (path: string) => string = fileTextOf)
     return limitIn(/^hierarchical_memory_limit (\d+)/m.exec(stat)?.[1])
   }
   const names = /^0::\/(.+)$/m.exec(memberships)?.[1]?.split('/') ?? []
-  let limit = Number.POSITIVE_INFINITY
   // A group outside of the process's namespace has no visible parents.
-  if (names[0] === '..') return limit
-  let parent = '/sys/fs/cgroup'
-  for (const name of names) {
-    limit = Math.min(limit, limitIn(read(`${parent}/memory.max`)), limitIn(read(`${parent}/memory.high`)))
-    parent += `/${name}`
-  }
-  return limit
+  if (names[0] === '..') return Number.POSITIVE_INFINITY
+  const groups = ['', ...names.map((_, at) => `/${names.slice(0, at + 1).join('/')}`)]
+  // Beside hierarchies of version 1, systemd mounts that of version 2 in a folder of its own.
+  const mounts = memberships.startsWith('0::') ? ['/sys/fs/cgroup'] : ['/sys/fs/cgroup', '/sys/fs/cgroup/unified']
+  const paths = mounts.flatMap((mount) => groups.map((group) => mount + group))
+  return Math.min(...paths.flatMap((path) => [read(`${path}/memory.max`), read(`${path}/memory.high`)].map(limitIn)))
 }
 
 /** It is read once, because each `open` needs it. */
-let inheritedBytes: number | undefined
+let cgroupBytes: number | undefined
 
 /** The memory of the machine, or the limit of the container if that is lower. */
 export function availableMemoryBytes(): number {
-  inheritedBytes ??= process.platform === 'linux' ? inheritedLimitBytes() : Number.POSITIVE_INFINITY
+  cgroupBytes ??= process.platform === 'linux' ? cgroupLimitBytes() : Number.POSITIVE_INFINITY
   // If there is no limit, constrainedMemory returns 0 or a number larger than any memory. Runtimes other than Node.js
   // may lack the function.
-  return Math.min(process.constrainedMemory?.() || Number.POSITIVE_INFINITY, inheritedBytes, totalmem())
+  return Math.min(process.constrainedMemory?.() || Number.POSITIVE_INFINITY, cgroupBytes, totalmem())
 }
 
 /** A buffer of at least this size is freed as soon as it has been copied. */
