@@ -201,7 +201,8 @@ export const releaseCheck = {
     powershell: 'Debian does not have it.',
     'redis-py': 'It comes from PyPI.',
     'go-redis': 'It needs a checkout of that client.',
-    Jedis: 'It comes from Maven Central.'
+    Jedis: 'It comes from Maven Central.',
+    'StackExchange.Redis': 'It comes from NuGet.'
   }
 }
 

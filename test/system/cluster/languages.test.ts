@@ -1,10 +1,11 @@
-// The clients of Node.js, Python, Go and Java write to one cluster together, in their plain, Sentinel and cluster modes.
+// The clients of Node.js, Python, Go, Java and .NET write to one cluster together, in their plain, Sentinel and cluster
+// modes.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { campaign, report } from '../../support/campaign.ts'
+import { goRedisLibraries, jedisLibraries, stackExchangeLibraries } from './support/compiled-clients.ts'
 import { type Counter, libraries, plainLibraries, startCounters } from './support/counters.ts'
 import { Drill } from './support/drill.ts'
-import { goRedisLibraries, jedisLibraries } from './support/go-and-java.ts'
 import { ClusterProcesses, withoutElections } from './support/nodes.ts'
 
 const sizes = campaign('languages', { short: { transfers: 3, kills: 1 }, long: { transfers: 100, kills: 3 } })
@@ -12,7 +13,13 @@ const pauseMs = 100
 /** A killed member stays down for this time, so that a client shows whether it finds the next leader by itself. */
 const downMs = 20_000
 
-const allLibraries = () => [...libraries, ...plainLibraries, ...goRedisLibraries(), ...jedisLibraries()]
+const allLibraries = () => [
+  ...libraries,
+  ...plainLibraries,
+  ...goRedisLibraries(),
+  ...jedisLibraries(),
+  ...stackExchangeLibraries()
+]
 const portsOf = ({ nodes }: ClusterProcesses): number[] => nodes.map(({ port }) => port)
 
 /** Reports what has happened to each library since the last call. The gaps depend on the machine and are not judged. */

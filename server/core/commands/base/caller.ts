@@ -121,6 +121,10 @@ export class Caller implements Subscriber, Publisher, ObservedClient {
   /** The client used a command of Redis Cluster, so it understands MOVED redirects. */
   isClusterClient = false
   isSentinelClient = false
+  /** It has sent CLIENT ID or CLIENT SETNAME. */
+  hasGreeted = false
+  /** The client sends commands of each role of Redis to find out what this server is. See cluster/sentinel.ts. */
+  isProbing = false
   /** Set by READONLY: reads may return the possibly stale data of this member, if the configuration allows that. */
   readsLocally = false
   /** Its reads are linearizable, whatever the configuration says. */

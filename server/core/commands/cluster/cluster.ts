@@ -113,7 +113,7 @@ const noCluster = errorReply('This instance has cluster support disabled')
 /** A client that sends one of these commands understands redirects, so it gets MOVED in place of READONLY. */
 function inCluster(caller: Caller, answer: (cluster: ServedCluster) => Reply): Reply {
   const { cluster } = caller.server
-  if (cluster === undefined) return noCluster
+  if (cluster === undefined || (caller.isProbing && cluster.shards?.map === undefined)) return noCluster
   caller.isClusterClient = true
   return answer(cluster)
 }

@@ -30,13 +30,14 @@ const unknownMaster = errorReply('No such master with that name')
 type Answer = (cluster: ServedCluster, args: Arguments) => Reply
 
 const asSentinel =
-  (answer: Answer) =>
+  (answer: Answer, isProbe = false) =>
   (caller: Caller, args: Arguments): Reply => {
     const { cluster } = caller.server
     if (cluster === undefined) return notClustered
     if (cluster.shards?.map !== undefined) return sharded
     if (caller.link.isOnClusterPort) return wrongPort
-    caller.isSentinelClient = true
+    if (isProbe && caller.hasGreeted && !caller.isClusterClient) caller.isProbing = true
+    else caller.isSentinelClient = true
     return answer(cluster, args)
   }
 
@@ -172,13 +173,18 @@ const oneMaster = subcommand('MASTER', {
   serve: delayed('whenAnswered', describeMaster)
 })
 
+/**
+ * StackExchange.Redis sends this, INFO and CLUSTER NODES on each connection for data, and takes the server for the last
+ * role that has answered. As a client of Redis Cluster it would refuse commands with keys of several slots, so the member
+ * is a standalone server for such a connection. Its connections to Sentinels send this too, but no CLIENT before it.
+ */
 const masters = subcommand('MASTERS', {
   arity: 2,
   summary: 'The state of all masters, of which there is one.',
   serve: asSentinel((cluster) => {
     const master = lastLeaderOf(cluster.view)
     return arrayReply(master === undefined ? [] : [mapOf(masterFields(cluster, master))])
-  })
+  }, true)
 })
 
 const listOfReplicas = (word: string): Command =>

@@ -114,6 +114,7 @@ const setname = subcommand('SETNAME', {
   usage: '<name>',
   summary: 'Names this connection.',
   serve: (caller, args) => {
+    caller.hasGreeted = true
     const fault = nameFault(argument(args, 0), 'Client names')
     if (fault === undefined) caller.name = argument(args, 0).toString('latin1')
     return fault ?? ok
@@ -145,7 +146,10 @@ const setinfo = subcommand('SETINFO', {
 const id = subcommand('ID', {
   arity: 2,
   summary: 'The number of this connection.',
-  serve: (caller) => integerReply(caller.id)
+  serve: (caller) => {
+    caller.hasGreeted = true
+    return integerReply(caller.id)
+  }
 })
 
 const noEvict = subcommand('NO-EVICT', {

@@ -175,9 +175,10 @@ function archiveFields(archive: ArchiveStats | undefined): Fields {
  * A member plays all three roles of Redis, and reports the one in which this connection uses it. StackExchange.Redis, for
  * example, accepts a Sentinel only if INFO reports that mode after SENTINEL MASTERS. A shard has only one role.
  */
-export function modeOf({ server: { cluster }, link, isClusterClient, isSentinelClient }: Caller): string {
+export function modeOf({ server: { cluster }, link, isClusterClient, isSentinelClient, isProbing }: Caller): string {
   if (cluster === undefined) return 'standalone'
   if (link.isOnClusterPort || isClusterClient || cluster.shards?.map !== undefined) return 'cluster'
+  if (isProbing) return 'standalone'
   if (isSentinelClient === true) return 'sentinel'
   return cluster.ports.own === undefined ? 'cluster' : 'standalone'
 }

@@ -79,6 +79,26 @@ test('redis_mode is the role in which the connection uses the member', async () 
   expect(await modes(await clustered(leader))).toEqual(['cluster', '-ERR', 'cluster', 'cluster'])
 })
 
+test.each(['CLIENT ID', 'CLIENT SETNAME app'])(
+  'a client that probes all roles after %s finds a standalone server each time',
+  async (greeting) => {
+    const { plain, leader } = await start()
+    const client = await plain(leader)
+    const probes = ['SENTINEL MASTERS', 'INFO server', 'CLUSTER NODES']
+    const replies = await repliesTo(client, greeting, ...probes, ...probes, 'RESET', 'CLUSTER NODES')
+    expect(replies).toContain('num-other-sentinels')
+    const round = ['standalone', 'cluster support disabled']
+    expect(replies.match(/(?<=redis_mode:)\w+|cluster support disabled/g)).toEqual([...round, ...round])
+    expect(replies).toMatch(/\+RESET.*myself,master/s)
+  }
+)
+
+test('a name from HELLO leaves a connection to a Sentinel one', async () => {
+  const { plain, leader } = await start()
+  const replies = await repliesTo(await plain(leader), 'HELLO 2 SETNAME app', 'SENTINEL MASTERS', 'INFO server')
+  expect(replies).toContain('redis_mode:sentinel')
+})
+
 test('SENTINEL MASTER waits while the former leader forwards a write', async () => {
   const { plain, group, leader, follower, other, clock } = await start()
   await lead(group, other)
