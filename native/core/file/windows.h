@@ -71,6 +71,10 @@ DWORD RetryWhileBusy(const Call& call) {
 // JavaScript gets it as a double.
 using FileKey = std::pair<uint64_t, uint64_t>;
 
+// The path of the file without symbolic links, as \\?\…, or `path` where the file system does not
+// know it.
+std::wstring RealPath(HANDLE file, const std::wstring& path);
+
 bool ReadKey(HANDLE file, FileKey* key);
 // Reads the key of the file at `path`. Returns 0 or the error.
 DWORD ReadKeyOfPath(const std::wstring& path, FileKey* key);

@@ -11,21 +11,19 @@ constexpr std::wstring_view kDrive = L"\\\\?\\C:\\";
 
 bool IsSeparator(char letter) { return letter == '\\' || letter == '/'; }
 
-// The path of the directory without symbolic links, as \\?\…, or `path` where the file system does
-// not know it.
-std::wstring RealPath(HANDLE directory, const std::wstring& path) {
+}  // namespace
+
+std::wstring RealPath(HANDLE file, const std::wstring& path) {
   std::wstring real(MAX_PATH, L'\0');
   for (;;) {
-    const DWORD size = GetFinalPathNameByHandleW(
-        directory, real.data(), static_cast<DWORD>(real.size()), FILE_NAME_NORMALIZED);
+    const DWORD size = GetFinalPathNameByHandleW(file, real.data(), static_cast<DWORD>(real.size()),
+                                                 FILE_NAME_NORMALIZED);
     if (size == 0) return path;
     const bool is_whole = size < real.size();
     real.resize(size);
     if (is_whole) return real;
   }
 }
-
-}  // namespace
 
 Status Directory::Hold(const std::wstring& wide, const std::string& path,
                        std::shared_ptr<Directory>* directory) {

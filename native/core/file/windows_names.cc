@@ -1,7 +1,9 @@
 // Renames and removals of open files with POSIX semantics: the name is free at once. Windows 10 and
 // later have that on NTFS. On other file systems an open file keeps its name until it is closed.
 #include <atomic>
+#include <cstdint>
 #include <cstring>
+#include <functional>
 #include <vector>
 
 #include "core/file/windows.h"
@@ -33,11 +35,6 @@ bool RenameOpen(HANDLE file, const std::wstring& to, FILE_INFO_BY_HANDLE_CLASS h
   return SetFileInformationByHandle(file, how, info, static_cast<DWORD>(memory.size()));
 }
 
-bool IsSameFile(const std::wstring& one, const std::wstring& other) {
-  FileKey first, second;
-  return ReadKeyOfPath(one, &first) == 0 && ReadKeyOfPath(other, &second) == 0 && first == second;
-}
-
 bool UnlinkPosix(const std::wstring& path) {
   const Handle file = OpenName(path, DELETE);
   DWORD flags = kDelete | kDeletePosix | kIgnoreReadOnly;
@@ -63,11 +60,12 @@ bool UnlinkLater(const std::wstring& path) {
 bool ReadKey(HANDLE file, FileKey* key) {
   BY_HANDLE_FILE_INFORMATION information;
   if (!GetFileInformationByHandle(file, &information)) return false;
+  uint64_t index = uint64_t{information.nFileIndexHigh} << 32 | information.nFileIndexLow;
+  // Some network drives report one of these for all files. The path then tells the files apart.
+  if (index == 0 || index == UINT64_MAX) index = std::hash<std::wstring>{}(RealPath(file, L""));
   // On NTFS the low 48 bits are the number of the file's record, which is unique at any time. The
   // high 16 bits count how often the record was reused; 5 of them fit into the key.
-  constexpr uint32_t kHighBits = (1 << 21) - 1;
-  *key = {information.dwVolumeSerialNumber,
-          uint64_t{information.nFileIndexHigh & kHighBits} << 32 | information.nFileIndexLow};
+  *key = {information.dwVolumeSerialNumber, index & ((uint64_t{1} << 53) - 1)};
   return true;
 }
 
@@ -77,8 +75,7 @@ DWORD ReadKeyOfPath(const std::wstring& path, FileKey* key) {
 }
 
 Status Rename(const std::wstring& from, const std::wstring& to, const std::string& name) {
-  // As on POSIX systems, renaming one hard link of a file to another does nothing.
-  if (from == to || IsSameFile(from, to)) return Status::Ok();
+  if (from == to) return Status::Ok();
   const DWORD error = RetryWhileBusy([&] {
     const Handle file = OpenName(from, DELETE | SYNCHRONIZE);
     return file.is_open() && (RenameOpen(file.get(), to, kRenameInfoEx, kReplace | kRenamePosix) ||
