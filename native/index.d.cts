@@ -162,8 +162,10 @@ declare namespace native {
   function syncDirectory(executor: Executor, fs: FileSystem, path: string): Job<void>
   function list(executor: Executor, fs: FileSystem, path: string): Job<string[]>
   function stat(executor: Executor, fs: FileSystem, path: string): Job<Stat>
+  type DiskSpace = { readonly freeBytes: number; readonly totalBytes: number }
   /** UNSUPPORTED: the file system has no limit, or does not report it. */
-  function freeBytes(executor: Executor, fs: FileSystem, path: string): Job<number>
+  function diskSpace(executor: Executor, fs: FileSystem, path: string): Job<DiskSpace>
+  function diskSpaceNow(fs: FileSystem, path: string): DiskSpace
   /**
    * How a write-ahead log in this directory is synced, and why: with direct writes, which bypass the page cache, or
    * with fdatasync. Only for the real file system.
@@ -206,7 +208,6 @@ declare namespace native {
   function memoryFaults(fs: FileSystem, faults: Faults | null): void
   function memoryCalls(fs: FileSystem): number
   function memoryCapacity(fs: FileSystem, bytes: number): void
-  function memoryFreeBytes(fs: FileSystem): number
   function memoryCold(fs: FileSystem, cold: boolean): void
   /**
    * Empties the page cache of the files that exist. What starts a read without waiting: with 0 nothing, with 1 a hint, and

@@ -166,8 +166,16 @@ export class Disk {
     }
   }
 
+  space(path: string): Promise<native.DiskSpace> {
+    return outcome(native.diskSpace(this.executor, this.fs, path))
+  }
+
   freeBytes(path: string): Promise<number> {
-    return outcome(native.freeBytes(this.executor, this.fs, path))
+    return startTask(this.#freeBytes(path))
+  }
+
+  *#freeBytes(path: string): Task<number> {
+    return (yield* resultOf(this.space(path))).freeBytes
   }
 
   lock(path: string, exclusive: boolean, owner: string): Promise<native.Lock> {

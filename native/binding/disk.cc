@@ -181,13 +181,28 @@ napi_value Stat(napi_env env, napi_callback_info info) {
   return StartDiskJob<StatWork, 3>(env, info, [](auto*, auto*) {});
 }
 
-struct FreeBytesWork : DiskWork {
-  uint64_t bytes = 0;
-  Status Run(JobProgress*) { return fs->FreeBytes(path, &bytes); }
-  napi_value Result(Environment* environment) { return MakeNumber(environment->env(), bytes); }
+struct SpaceWork : DiskWork {
+  DiskSpace found;
+  Status Run(JobProgress*) { return fs->Space(path, &found); }
+  napi_value Result(Environment* environment) {
+    ObjectBuilder space(environment->env());
+    space.Number("freeBytes", found.free_bytes);
+    space.Number("totalBytes", found.total_bytes);
+    return space.value();
+  }
 };
-napi_value FreeBytes(napi_env env, napi_callback_info info) {
-  return StartDiskJob<FreeBytesWork, 3>(env, info, [](auto*, auto*) {});
+napi_value SpaceJob(napi_env env, napi_callback_info info) {
+  return StartDiskJob<SpaceWork, 3>(env, info, [](auto*, auto*) {});
+}
+napi_value SpaceNow(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  const DiskHandle* disk = arguments.Handle<DiskHandle>(0, "fs");
+  SpaceWork work;
+  work.path = arguments.Text(1, "path");
+  if (arguments.failed()) return nullptr;
+  work.fs = disk->fs;
+  const Status status = work.Run(nullptr);
+  return status.ok() ? work.Result(&arguments.environment()) : Throw(env, status);
 }
 
 struct SyncMethodWork : DiskWork {
@@ -249,7 +264,8 @@ constexpr Export kDiskExports[] = {
     {"syncDirectory", OnePath<&FileSystem::SyncDirectory>},
     {"list", List},
     {"stat", Stat},
-    {"freeBytes", FreeBytes},
+    {"diskSpace", SpaceJob},
+    {"diskSpaceNow", SpaceNow},
     {"syncMethod", SyncMethodOf},
     {"lock", Lock},
     {"renewLock", RenewLock},

@@ -78,15 +78,6 @@ napi_value Capacity(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
-napi_value MemoryFreeBytes(napi_env env, napi_callback_info info) {
-  Arguments<1> arguments(env, info);
-  MemoryFileSystem* memory = MemoryOf(env, &arguments);
-  if (!memory) return nullptr;
-  uint64_t bytes = 0;
-  const Status status = memory->FreeBytes("/", &bytes);
-  return status.ok() ? MakeNumber(env, bytes) : Throw(env, status);
-}
-
 napi_value Cold(napi_env env, napi_callback_info info) {
   Arguments<2> arguments(env, info);
   MemoryFileSystem* memory = MemoryOf(env, &arguments);
@@ -146,7 +137,7 @@ constexpr Export kMemoryDiskExports[] = {
     {"memoryCapacity", Capacity}, {"memoryCold", Cold},
     {"memoryDump", Dump},         {"memoryOverwrite", Overwrite},
     {"memoryDigest", Digest},     {"memoryDropPageCache", DropPageCache},
-    {"memoryWaits", Waits},       {"memoryFreeBytes", MemoryFreeBytes},
+    {"memoryWaits", Waits},
 };
 
 }  // namespace

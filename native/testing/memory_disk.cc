@@ -191,7 +191,7 @@ Status MemoryFileSystem::Lock(const std::string& path, bool exclusive, Slice own
   return Status::Ok();
 }
 
-Status MemoryFileSystem::FreeBytes(const std::string& path, uint64_t* bytes) {
+Status MemoryFileSystem::Space(const std::string& path, DiskSpace* space) {
   constexpr uint64_t kUnlimited = uint64_t{1} << 40;
   const std::lock_guard<std::mutex> guard(impl_->mutex);
   VARVE_TRY(Begin(memory::kInspect, "cannot stat the file system", path));
@@ -199,7 +199,7 @@ Status MemoryFileSystem::FreeBytes(const std::string& path, uint64_t* bytes) {
   VARVE_TRY(impl_->FindExisting("cannot stat the file system", path, &place));
   const uint64_t in_use = impl_->BytesInUse();
   const uint64_t capacity = impl_->capacity == 0 ? in_use + kUnlimited : impl_->capacity;
-  *bytes = capacity > in_use ? capacity - in_use : 0;
+  *space = {capacity > in_use ? capacity - in_use : 0, capacity};
   return Status::Ok();
 }
 

@@ -64,7 +64,7 @@ class MemoryFileSystem final : public FileSystem {
   Status SyncDirectory(const std::string& path) override;
   Status Lock(const std::string& path, bool exclusive, Slice owner,
               std::unique_ptr<FileLock>* lock) override;
-  Status FreeBytes(const std::string& path, uint64_t* bytes) override;
+  Status Space(const std::string& path, DiskSpace* space) override;
   const void* backend() const override { return impl_.get(); }
 
   // Simulates a power loss: open files fail with kIoError, and locks are gone. Each file keeps its

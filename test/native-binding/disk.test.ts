@@ -40,7 +40,9 @@ describe.each(backends)('$name', ({ fs, root }) => {
     const file = await done(native.stat(executor, fs, path('sized')))
     expect(file).toMatchObject({ size: 500, isDirectory: false, device: expect.any(Number), inode: expect.any(Number) })
     expect((await done(native.stat(executor, fs, root))).isDirectory).toBe(true)
-    expect(await done(native.freeBytes(executor, fs, root))).toBeGreaterThan(0)
+    const { freeBytes, totalBytes } = await done(native.diskSpace(executor, fs, root))
+    expect([freeBytes > 0, freeBytes <= totalBytes]).toEqual([true, true])
+    expect(native.diskSpaceNow(fs, root).totalBytes).toBe(totalBytes)
   })
 
   test('errors have a code and a path', async () => {

@@ -56,9 +56,9 @@ TEST_F(HeldDirectoryTest, RefersToTheSameDirectoryAfterARename) {
   EXPECT_EQ(Contents(moved + "/c"), "first");
   ASSERT_OK(held_->Unlink(In("b")));
   ASSERT_OK(held_->RemoveDirectory(In("inside")));
-  uint64_t bytes = 0;
-  ASSERT_OK(held_->FreeBytes(path_, &bytes));
-  EXPECT_GT(bytes, 0u);
+  DiskSpace space;
+  ASSERT_OK(held_->Space(path_, &space));
+  EXPECT_GT(space.free_bytes, 0u);
 }
 
 TEST_F(HeldDirectoryTest, RefusesPathsOutsideOfTheDirectory) {

@@ -104,15 +104,15 @@ TEST(MemoryCapacity, NoSpaceBeyondIt) {
   EXPECT_EQ(Contents(fs, "/g"), std::string(400, 'y'));
   EXPECT_EQ(other->Allocate(401).code(), Code::kNoSpace);
   ASSERT_OK(file->WriteAt(0, std::string(600, 'z')));  // overwriting needs no space
-  uint64_t bytes = 1;
-  ASSERT_OK(fs.FreeBytes("/", &bytes));
-  EXPECT_EQ(bytes, 0u);
+  DiskSpace space;
+  ASSERT_OK(fs.Space("/", &space));
+  EXPECT_EQ(space.free_bytes, 0u);
   ASSERT_OK(fs.Unlink("/f"));
-  ASSERT_OK(fs.FreeBytes("/", &bytes));
-  EXPECT_EQ(bytes, 0u) << "it is open";
+  ASSERT_OK(fs.Space("/", &space));
+  EXPECT_EQ(space.free_bytes, 0u) << "it is open";
   file.reset();
-  ASSERT_OK(fs.FreeBytes("/", &bytes));
-  EXPECT_EQ(bytes, 600u);
+  ASSERT_OK(fs.Space("/", &space));
+  EXPECT_EQ(space.free_bytes, 600u);
   ASSERT_OK(other->Allocate(1000));
 }
 

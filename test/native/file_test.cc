@@ -310,11 +310,11 @@ TEST_P(FileContract, SharedLocksShare) {
   ASSERT_OK(fs_->Lock(Path("LOCK"), true, "owner", &exclusive));
 }
 
-TEST_P(FileContract, FreeBytes) {
-  uint64_t bytes = 0;
-  ASSERT_OK(fs_->FreeBytes(root_, &bytes));
-  EXPECT_GT(bytes, 0u);
-  EXPECT_EQ(fs_->FreeBytes(Path("absent"), &bytes).code(), Code::kNotFound);
+TEST_P(FileContract, Space) {
+  DiskSpace space;
+  ASSERT_OK(fs_->Space(root_, &space));
+  EXPECT_GT(space.free_bytes, 0u);
+  EXPECT_EQ(fs_->Space(Path("absent"), &space).code(), Code::kNotFound);
 }
 
 INSTANTIATE_TEST_SUITE_P(Backends, FileContract, testing::Values("posix", "memory"),

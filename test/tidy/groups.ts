@@ -123,7 +123,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
 
   'server/base/protocol': internal('base'),
   'server/base/rdb': internal('base collections json'),
-  'server/base/files': [],
+  'server/base/files': internal('tools'),
   'server/base/net': internal('base'),
   'server/base/peers': internal('base'),
   'server/base/topology': [...internal('base names'), ...base('net peers')],

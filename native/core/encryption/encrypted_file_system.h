@@ -59,8 +59,8 @@ class EncryptedFileSystem final : public FileSystem {
               std::unique_ptr<FileLock>* lock) override {
     return fs_->Lock(path, exclusive, owner, lock);
   }
-  Status FreeBytes(const std::string& path, uint64_t* bytes) override {
-    return fs_->FreeBytes(path, bytes);
+  Status Space(const std::string& path, DiskSpace* space) override {
+    return fs_->Space(path, space);
   }
   const void* backend() const override { return fs_->backend(); }
 

@@ -27,6 +27,14 @@ enum class OpenMode : uint8_t {
   kCreateTruncate,   // created, or emptied; read and write
 };
 
+struct DiskSpace {
+  // More than any disk has, and still an exact number in JavaScript.
+  static constexpr uint64_t kBytesMax = (uint64_t{1} << 53) - 1;
+
+  uint64_t free_bytes = 0;  // what the caller may still write
+  uint64_t total_bytes = 0;
+};
+
 struct FileStat {
   uint64_t size = 0;
   uint64_t allocated_bytes = 0;  // size of the blocks that it occupies on disk
@@ -156,8 +164,8 @@ class FileSystem {
   // these.
   virtual Status Lock(const std::string& path, bool exclusive, Slice owner,
                       std::unique_ptr<FileLock>* lock) = 0;
-  // The number of bytes that the caller may still write to the file system of `path`.
-  virtual Status FreeBytes(const std::string& path, uint64_t* bytes) = 0;
+  // Measures the file system of `path`. kUnsupported: it has no limit, or does not report it.
+  virtual Status Space(const std::string& path, DiskSpace* space) = 0;
   // Equal for two file systems that can create links in each other's directories.
   virtual const void* backend() const = 0;
   // The file system that has the bytes as they are on disk. It differs only for an encrypted one.

@@ -49,7 +49,7 @@ class PosixFileSystemImpl final : public FileSystem {
   Status SyncDirectory(const std::string& path) override;
   Status Lock(const std::string& path, bool exclusive, Slice owner,
               std::unique_ptr<FileLock>* lock) override;
-  Status FreeBytes(const std::string& path, uint64_t* bytes) override;
+  Status Space(const std::string& path, DiskSpace* space) override;
   const void* backend() const override { return SystemFileSystem(); }
 
  private:
@@ -200,10 +200,10 @@ Status PosixFileSystemImpl::Lock(const std::string& path, bool exclusive, Slice 
   return Status::Ok();
 }
 
-Status PosixFileSystemImpl::FreeBytes(const std::string& path, uint64_t* bytes) {
+Status PosixFileSystemImpl::Space(const std::string& path, DiskSpace* space) {
   posix::Place place;
   VARVE_TRY(Find(path, &place));
-  return posix::FreeBytes(place, path, bytes);
+  return posix::Space(place, path, space);
 }
 
 }  // namespace

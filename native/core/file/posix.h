@@ -106,6 +106,6 @@ Status LockFile(const Place& place, const std::string& path, bool exclusive, Sli
 // The processes that hold a lock on this open file, such as "process 12 on db1"; "" if the
 // system does not report them.
 std::string LockHolders(int descriptor, const std::string& path);
-Status FreeBytes(const Place& place, const std::string& path, uint64_t* bytes);
+Status Space(const Place& place, const std::string& path, DiskSpace* space);
 
 }  // namespace varve::posix

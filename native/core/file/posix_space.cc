@@ -3,6 +3,9 @@
 #include <sys/resource.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+#ifdef __APPLE__
+#include <sys/mount.h>
+#endif
 
 #include <algorithm>
 #include <cerrno>
@@ -14,29 +17,50 @@ namespace varve::posix {
 
 namespace {
 
-// More than any disk has, and still an exact number in JavaScript.
-constexpr uint64_t kBytesMax = (uint64_t{1} << 53) - 1;
+struct Blocks {
+  uint64_t bytes = 0;  // of each one
+  uint64_t available = 0;
+  uint64_t all = 0;
+};
+
+// Returns -1 and sets errno after a failure.
+int CountBlocks(int descriptor, Blocks* blocks) {
+#ifdef __APPLE__
+  // The counts of statvfs have only 32 bits here.
+  struct statfs system;
+  if (fstatfs(descriptor, &system) == -1) return -1;
+  *blocks = {system.f_bsize, system.f_bavail, system.f_blocks};
+#else
+  // f_bsize is the preferred size of a transfer: 256 blocks in a shared folder of Docker Desktop.
+  struct statvfs system;
+  if (fstatvfs(descriptor, &system) == -1) return -1;
+  *blocks = {system.f_frsize != 0 ? system.f_frsize : system.f_bsize, system.f_bavail,
+             system.f_blocks};
+#endif
+  return 0;
+}
 
 }  // namespace
 
-Status FreeBytes(const Place& place, const std::string& path, uint64_t* bytes) {
+Status Space(const Place& place, const std::string& path, DiskSpace* space) {
   const int descriptor = place.is_held()
                              ? place.at()
                              : OpenDescriptor(place.at(), place.name.c_str(), O_RDONLY | O_CLOEXEC);
   if (descriptor == -1) return Status::FromErrno(errno, "cannot open", path);
-  struct statvfs system;
-  const int result = Uninterrupted([&] { return fstatvfs(descriptor, &system); });
+  Blocks blocks;
+  const int result = Uninterrupted([&] { return CountBlocks(descriptor, &blocks); });
   const int error = errno;
   if (!place.is_held()) close(descriptor);
   if (result == -1) return Status::FromErrno(error, "cannot stat the file system", path);
-  const uint64_t unit = system.f_frsize != 0 ? system.f_frsize : system.f_bsize;
   // A full disk has blocks, none of them free. A file system that reports no blocks at all has no
   // limit or does not report it: a tmpfs with size=0, some FUSE and network file systems.
-  if (system.f_blocks == 0 || unit == 0) {
+  if (blocks.all == 0 || blocks.bytes == 0) {
     return Status::Unsupported("the file system does not tell how much space it has").InFile(path);
   }
-  const uint64_t blocks = system.f_bavail;
-  *bytes = blocks > kBytesMax / unit ? kBytesMax : blocks * unit;
+  const auto bytes_of = [&](uint64_t count) {
+    return std::min(count, DiskSpace::kBytesMax / blocks.bytes) * blocks.bytes;
+  };
+  *space = {bytes_of(blocks.available), bytes_of(blocks.all)};
   return Status::Ok();
 }
 

@@ -38,7 +38,7 @@ class WindowsFileSystem final : public FileSystem {
   Status SyncDirectory(const std::string& path) override;
   Status Lock(const std::string& path, bool exclusive, Slice owner,
               std::unique_ptr<FileLock>* lock) override;
-  Status FreeBytes(const std::string& path, uint64_t* bytes) override;
+  Status Space(const std::string& path, DiskSpace* space) override;
   const void* backend() const override { return SystemFileSystem(); }
 
  private:
@@ -182,10 +182,10 @@ Status WindowsFileSystem::Lock(const std::string& path, bool exclusive, Slice ow
   return Status::Ok();
 }
 
-Status WindowsFileSystem::FreeBytes(const std::string& path, uint64_t* bytes) {
+Status WindowsFileSystem::Space(const std::string& path, DiskSpace* space) {
   std::wstring wide;
   VARVE_TRY(Find(path, &wide));
-  return windows::FreeBytes(wide, path, bytes);
+  return windows::Space(wide, path, space);
 }
 
 }  // namespace

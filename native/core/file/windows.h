@@ -108,7 +108,7 @@ Status OpenDirectory(const std::wstring& path, const std::string& name, DWORD ac
 Status SyncDirectory(const std::wstring& path, const std::string& name);
 Status Rename(const std::wstring& from, const std::wstring& to, const std::string& name);
 Status Unlink(const std::wstring& path, const std::string& name);
-Status FreeBytes(const std::wstring& path, const std::string& name, uint64_t* bytes);
+Status Space(const std::wstring& path, const std::string& name, DiskSpace* space);
 // `directory` is the held directory that contains the file, or nullptr.
 Status OpenFile(const std::wstring& path, const std::string& name, OpenMode mode,
                 std::shared_ptr<const Directory> directory, std::unique_ptr<File>* file);

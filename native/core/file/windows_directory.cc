@@ -86,7 +86,7 @@ Status SyncDirectory(const std::wstring& path, const std::string& name) {
   return is_refused ? Status::Ok() : FromError(error, "cannot sync the directory", name);
 }
 
-Status FreeBytes(const std::wstring& path, const std::string& name, uint64_t* bytes) {
+Status Space(const std::wstring& path, const std::string& name, DiskSpace* space) {
   // GetDiskFreeSpaceExW accepts only directories. A file is on the volume of its directory.
   const DWORD attributes = GetFileAttributesW(path.c_str());
   if (attributes == INVALID_FILE_ATTRIBUTES) {
@@ -94,13 +94,13 @@ Status FreeBytes(const std::wstring& path, const std::string& name, uint64_t* by
   }
   const bool is_directory = (attributes & FILE_ATTRIBUTE_DIRECTORY) != 0;
   const std::wstring directory = is_directory ? path : path.substr(0, path.rfind(L'\\') + 1);
-  // The first number respects the quota of the user.
-  ULARGE_INTEGER free;
-  if (!GetDiskFreeSpaceExW(directory.c_str(), &free, nullptr, nullptr)) {
+  // Both numbers respect the quota of the user.
+  ULARGE_INTEGER free, total;
+  if (!GetDiskFreeSpaceExW(directory.c_str(), &free, &total, nullptr)) {
     return FromError(GetLastError(), "cannot stat the file system", name);
   }
-  // JavaScript gets it as a double, which is exact up to this number.
-  *bytes = std::min<uint64_t>(free.QuadPart, (uint64_t{1} << 53) - 1);
+  *space = {std::min<uint64_t>(free.QuadPart, DiskSpace::kBytesMax),
+            std::min<uint64_t>(total.QuadPart, DiskSpace::kBytesMax)};
   return Status::Ok();
 }
 

@@ -1,19 +1,22 @@
-// Measures the free space of a disk.
-import { type StatsFs, statfsSync } from 'node:fs'
-import { statfs } from 'node:fs/promises'
+// Measures the free space of a disk with the engine's function. That of Node.js lacks the size of a block.
+import native from '#native'
+import { Disk } from '../../../lib/internal/tools.ts'
 
-export interface DiskSpace {
-  readonly freeBytes: number
-  readonly totalBytes: number
+let files: native.FileSystem | undefined
+
+const realFiles = (): native.FileSystem => (files ??= native.posixFileSystem())
+
+/** Resolves with undefined if the file system does not tell, as ramfs and many of FUSE do not. */
+export async function diskSpaceAt(directory: string): Promise<native.DiskSpace | undefined> {
+  const executor = native.threadExecutor(1, 1)
+  try {
+    return await new Disk(realFiles(), executor).space(directory)
+  } catch {
+    return undefined
+  } finally {
+    native.release(executor)
+  }
 }
-
-/** Some file systems, such as ramfs and many of FUSE, report no blocks at all. */
-const spaceOf = ({ blocks, bavail, bsize }: StatsFs): DiskSpace | undefined =>
-  blocks === 0 ? undefined : { freeBytes: bavail * bsize, totalBytes: blocks * bsize }
-
-/** Resolves with undefined if the file system does not tell. */
-export const diskSpaceAt = (directory: string): Promise<DiskSpace | undefined> =>
-  statfs(directory).then(spaceOf, () => undefined)
 
 /**
  * Returns Infinity if the file system does not tell. The call is synchronous, because local file systems answer from
@@ -21,7 +24,7 @@ export const diskSpaceAt = (directory: string): Promise<DiskSpace | undefined> =
  */
 export function freeBytesAt(directory: string): number {
   try {
-    return spaceOf(statfsSync(directory))?.freeBytes ?? Number.POSITIVE_INFINITY
+    return native.diskSpaceNow(realFiles(), directory).freeBytes
   } catch {
     return Number.POSITIVE_INFINITY
   }

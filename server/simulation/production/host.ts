@@ -63,7 +63,7 @@ export class Host {
   }
 
   get freeBytes(): number {
-    return native.memoryFreeBytes(this.fs)
+    return native.diskSpaceNow(this.fs, '/').freeBytes
   }
 
   readonly environment = (): Environment => {

@@ -247,7 +247,7 @@ const events: readonly ((world: World) => Promise<void>)[] = [
   async function fullDisk(world) {
     const { fs } = world.machine
     await world.machine.run(world.db.drain())
-    native.memoryCapacity(fs, 2 ** 30 - native.memoryFreeBytes(fs) + dataBytes / 8)
+    native.memoryCapacity(fs, 2 ** 30 - native.diskSpaceNow(fs, '/').freeBytes + dataBytes / 8)
     await writeMixed(world, 40).catch((error) => expect(error.code).toBe('VARVE_DISK_FULL'))
     await world.machine.sleep(10_000)
     await world.clear(0, keyCount / 4)

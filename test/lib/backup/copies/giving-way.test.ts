@@ -107,7 +107,7 @@ test('a copy does not give way for tables that an iterator keeps too', async () 
 
 test('a disk that is full for another reason can be copied', async () => {
   await machine.run(db.flush())
-  native.memoryCapacity(machine.fs, 3.6e6 - native.memoryFreeBytes(machine.fs) + 1e5)
+  native.memoryCapacity(machine.fs, 3.6e6 - native.diskSpaceNow(machine.fs, '/').freeBytes + 1e5)
   const { versions } = await transfer(async () => componentsOf(db).health.checkNow())
   expect([versions.length, db.stats().health]).toEqual([1, 'stopped'])
 })

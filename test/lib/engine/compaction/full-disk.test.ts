@@ -35,7 +35,7 @@ async function withLargeTables(freeBytes: number, remove: (db: Database) => Prom
   await machine.run(Promise.all(Array.from({ length: count }, (_, i) => first.put(keyOf(i), noise(i, 1000)))))
   await machine.run(first.compact())
   await machine.run(first.close())
-  grow(freeBytes - native.memoryFreeBytes(machine.fs))
+  grow(freeBytes - native.diskSpaceNow(machine.fs, '/').freeBytes)
   const db = await machine.run(machine.open(options))
   await machine.run(remove(db))
   await machine.sleep(20_000)
@@ -91,7 +91,7 @@ test('a rewrite that has not fitted is not repeated until there is more room', a
   const size = sizeOf(db)
   await machine.sleep(2500)
   // Another program takes the space after the last measurement.
-  grow(500e3 - native.memoryFreeBytes(machine.fs))
+  grow(500e3 - native.diskSpaceNow(machine.fs, '/').freeBytes)
   await machine.sleep(60_000)
   expect([errors.length, sizeOf(db)]).toEqual([1, size])
   grow(ample / 2)
@@ -127,7 +127,7 @@ test('without a reserve, a rewrite that has filled the disk is not repeated', as
   await machine.run(db.compact())
   await machine.run(Promise.all(Array.from({ length: count / 4 }, (_, i) => db.del(keyOf(4 * i)))))
   await machine.run(db.flush())
-  native.memoryCapacity(machine.fs, ample - native.memoryFreeBytes(machine.fs) + 400e3)
+  native.memoryCapacity(machine.fs, ample - native.diskSpaceNow(machine.fs, '/').freeBytes + 400e3)
   await machine.sleep(600_000)
   const early = stalls
   await machine.sleep(3_600_000)

@@ -151,7 +151,9 @@ test('puts go on after a merge has not fitted on the disk', async () => {
     failed = error
   })
   // Another program takes space between a measurement and the compaction.
-  db.on('flush', () => native.memoryCapacity(machine.fs, 2 ** 30 - native.memoryFreeBytes(machine.fs) + 2e6))
+  db.on('flush', () =>
+    native.memoryCapacity(machine.fs, 2 ** 30 - native.diskSpaceNow(machine.fs, '/').freeBytes + 2e6)
+  )
   for (let i = 0; i < 20 && failed === undefined; i++) {
     native.memoryCapacity(machine.fs, 2 ** 30)
     Database.componentsOf(db).health.checkNow()

@@ -30,7 +30,7 @@ export class SmallDisk {
     for (const name of names.filter((one) => one.startsWith('MANIFEST')))
       manifestBytes += (await machine.run(this.#files.stat(`${directory}/${name}`))).size
     native.memoryCapacity(machine.fs, this.#sizeBytes + manifestBytes)
-    return this.#sizeBytes - native.memoryFreeBytes(machine.fs)
+    return this.#sizeBytes - native.diskSpaceNow(machine.fs, '/').freeBytes
   }
 
   release(): void {
