@@ -189,11 +189,11 @@ export class IdleMaintenance {
   }
 
   // Sleeps until it is woken or more entries will have expired. It continues after a second while the disk is full, and
-  // until the writes have ended so that the log can shrink. After an error that may pass, it continues after a backoff.
+  // until the writes have ended, which some work waits for. After an error that may pass, it continues after a backoff.
   #sleep(): void {
-    const { tree, health, shrinkLog, now } = this.#context
+    const { tree, health, now } = this.#context
     this.#isAwake = false
-    if (health.refusal !== undefined || (shrinkLog !== undefined && !this.#isStill)) {
+    if (health.refusal !== undefined || !this.#isStill) {
       this.wake()
       return
     }

@@ -71,8 +71,8 @@ export type Step = { readonly merge: Compaction } | { readonly estimate: Task<vo
 /** The terms on which merges for garbage are judged. */
 interface Terms extends Horizon {
   readonly price: number
-  /** Whether dense deletes and read work count. */
-  readonly servesReads: boolean
+  /** Whether dense deletes count. No read has paid for them, so they wait until the writes have ended. */
+  readonly countsDense: boolean
 }
 
 /** A table whose rewrite pays if its suspected garbage is there. */
@@ -95,8 +95,8 @@ const refutedMax = 8
 /** Each short run would take the same samples again. */
 const closingRefutedMax = 32
 
-const freedOf = (garbage: Garbage, { servesReads }: Terms): number =>
-  garbage.tableBytes + garbage.valueBytes + (servesReads ? denseEntryBytes * garbage.denseEntries : 0)
+const freedOf = (garbage: Garbage, { countsDense }: Terms): number =>
+  garbage.tableBytes + garbage.valueBytes + (countsDense ? denseEntryBytes * garbage.denseEntries : 0)
 
 const writtenOf = (inputBytes: number, { tableBytes }: Garbage): number => Math.max(0, inputBytes - tableBytes)
 
@@ -188,7 +188,8 @@ export class OptionalMerges {
             ? 'tight'
             : 'busy'
     const oldestSnapshot = snapshots()[0] ?? Number.MAX_SAFE_INTEGER
-    return { price: prices[state], servesReads: isEnding !== true, expiredMs, oldestSnapshot }
+    const countsDense = activity === 'still' && isEnding !== true
+    return { price: prices[state], countsDense, expiredMs, oldestSnapshot }
   }
 
   #surveyingOf({ activity }: Occasion, { price }: Terms): Surveying {
@@ -219,14 +220,16 @@ export class OptionalMerges {
     return firstOf(likely, stepOf) ?? renewal() ?? firstOf(suspects.slice(likely.length), stepOf)
   }
 
-  #tablesWithGarbage(estimates: GarbageEstimates, { price, expiredMs }: Terms): PlacedTable[] {
-    const tombstoneGain = price * (tombstoneBytes + denseEntryBytes) + tombstoneBytes
+  #tablesWithGarbage(estimates: GarbageEstimates, terms: Terms): PlacedTable[] {
+    const tombstone = { ...noGarbage, tableBytes: tombstoneBytes, denseEntries: 1 }
+    const tombstoneGain = terms.price * freedOf(tombstone, terms) + tombstoneBytes
     const { version } = this.#context.tree
     const isFree = this.#testOfFree()
     const found: PlacedTable[] = []
     for (const [level, tables] of keyLevelsOf(version).entries())
       for (const table of tables)
-        if (estimates.mayHaveGarbage(table, expiredMs, tombstoneGain) && isFree(table)) found.push({ level, table })
+        if (estimates.mayHaveGarbage(table, terms.expiredMs, tombstoneGain) && isFree(table))
+          found.push({ level, table })
     return found
   }
 
@@ -273,7 +276,7 @@ export class OptionalMerges {
     }
     const judged = (merge: Compaction, garbage: Garbage): Step | undefined => {
       if (!this.#hasRoomFor(merge, garbage, choosing.room)) return undefined
-      const isForReads = surplusOf(inputBytesOf(merge.inputs), garbage, { ...terms, servesReads: false }) < 0
+      const isForReads = surplusOf(inputBytesOf(merge.inputs), garbage, { ...terms, countsDense: false }) < 0
       return { merge: { ...merge, reason: reasonOf(table, known, terms), isOptional: true, isForReads } }
     }
     const rewrite = judged(rewriteOf(suspect, 'garbage'), known)
@@ -358,11 +361,11 @@ export class OptionalMerges {
     return 1 / price < garbageMax.busy ? picker.collect(version, busy, 1 / price, room.spaceBytes) : undefined
   }
 
-  #forReads(usual: Choosing, { activity, tiering }: Occasion, terms: Terms): Compaction | undefined {
+  #forReads(usual: Choosing, { activity, tiering, isEnding }: Occasion, terms: Terms): Compaction | undefined {
     const { picker, version, busy } = usual
     const isTiered = tiering !== undefined
     const hasLevel0 = isLevel0Candidate(version, isTiered, activity === 'writing')
-    if (!terms.servesReads || tiering === 'steady' || terms.price === prices.full || !(hasLevel0 || isTiered))
+    if (isEnding === true || tiering === 'steady' || terms.price === prices.full || !(hasLevel0 || isTiered))
       return undefined
     // `close` cancels such a merge at once, so it need not be short.
     const choosing = { ...usual, room: { spaceBytes: usual.room.spaceBytes } }
@@ -412,13 +415,10 @@ export class OptionalMerges {
     return native.memtableStats(tree.memtable).usedBytes + baseBytes / limits.level0Trigger
   }
 
-  /** Whether the memtable hides so much, or has so many tombstones, that the merges after a flush would pay for that too. */
+  /** Whether the memtable hides so much that the merges after a flush would pay for that too. */
   *flushPays(occasion: Occasion): Task<boolean> {
-    const { tree, memtableBytes } = this.#context
-    const terms = this.#termsOf(occasion)
-    const { tombstones, usedBytes } = native.memtableStats(tree.memtable)
-    const dense = terms.price * freedOf({ ...noGarbage, denseEntries: tombstones }, terms)
-    if (dense >= this.flushBytes && usedBytes >= memtableBytes / 64) return true
+    // Otherwise a program that deletes in bursts would have its table rewritten in each pause.
+    const terms = { ...this.#termsOf(occasion), countsDense: false }
     const estimates = this.#afterFlush
     const surveying = this.#surveyingOf(occasion, terms)
     try {
