@@ -10,9 +10,14 @@ import { isTrial, sized } from '../support/trial.mjs'
 import { costs } from './regressions/costs.mjs'
 import { measure, programNames } from './regressions/measure.mjs'
 import { compileProbe } from './regressions/probe.mjs'
+import { compareSlowLoads, slowLimitOf } from './regressions/slow.mjs'
+import { slowLoads } from './regressions/slow-loads.mjs'
 import { compare, limitsOf, tolerances } from './regressions/verdict.mjs'
 
 const tmpfsType = 0x01021994
+const loadNames = Object.keys(slowLoads)
+/** `slow` stands for all slow loads. */
+const names = [...programNames, 'slow', ...loadNames]
 
 /** @param {string} name */
 async function sideOf(name) {
@@ -41,10 +46,11 @@ function printTable(comparisons) {
  * @param {string} request.directory
  * @param {(outcome: object) => unknown} request.save
  */
-export async function run({ flags, only = programNames, rounds = sized(undefined, 1), directory, save }) {
-  const unknown = only.find((name) => !programNames.includes(name))
-  if (unknown !== undefined)
-    throw new UsageError(`There is no program ${unknown}. --only takes ${programNames.join(', ')}.`)
+export async function run({ flags, only = names, rounds = sized(undefined, 1), directory, save }) {
+  const unknown = only.find((name) => !names.includes(name))
+  if (unknown !== undefined) throw new UsageError(`There is no program ${unknown}. --only takes ${names.join(', ')}.`)
+  const programs = only.filter((name) => programNames.includes(name))
+  const loads = loadNames.filter((name) => only.includes('slow') || only.includes(name))
   if (process.platform !== 'linux') throw new UsageError('The benchmark regressions reads /proc. Run it on Linux.')
   if (statfsSync(directory).type === tmpfsType && !isTrial())
     throw new UsageError(`${directory} is on tmpfs, where Linux counts no writes. Choose a disk with --directory.`)
@@ -54,12 +60,12 @@ export async function run({ flags, only = programNames, rounds = sized(undefined
   for (const [side, { version, path }] of Object.entries(sides)) console.log(`${side}: varve ${version} in ${path}`)
   const library = compileProbe(directory)
   const results = []
-  for (const program of only) {
+  for (const program of programs) {
     const measureSide = async (side, round) => {
       const startMs = performance.now()
       const figures = await measure(program, { checkout: sides[side].path, parent: directory, library })
       const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
-      console.log(`${results.length + 1}/${only.length} ${program}, round ${round} on the ${side}: ${seconds} s`)
+      console.log(`${results.length + 1}/${programs.length} ${program}, round ${round} on the ${side}: ${seconds} s`)
       return figures
     }
     const result = await compare(program, measureSide, { version: sides.baseline.version, costs, rounds })
@@ -67,6 +73,7 @@ export async function run({ flags, only = programNames, rounds = sized(undefined
     results.push(result)
     save({ ...sides, results })
   }
-  printTable(results)
-  return { ...sides, results, limits: limitsOf(results) }
+  if (results.length > 0) printTable(results)
+  const slow = await compareSlowLoads(loads, sides, directory)
+  return { ...sides, results, slow, limits: [...slow.map(slowLimitOf), ...limitsOf(results)] }
 }

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { costs as listed } from '../../bench/gates/regressions/costs.mjs'
+import { slowLimitOf } from '../../bench/gates/regressions/slow.mjs'
 import {
   type Cost,
   compare,
@@ -91,6 +92,17 @@ test('one failure on either side fails the program', async () => {
   const [runs, missed] = [[new Error('crashed'), {}], ['programs that failed']]
   expect(await judged([{}], runs)).toMatchObject({ missed, failure: { side: 'checkout', message: 'crashed' } })
   expect(await judged(runs, [{}])).toMatchObject({ missed, failure: { side: 'baseline', message: 'crashed' } })
+})
+
+test.each([
+  { name: 'as much', tableBytes: 10e6, blocks: 5000, met: true },
+  { name: 'more', tableBytes: 12e6, blocks: 5000, met: false },
+  { name: 'as much, with costlier reads', tableBytes: 10e6, blocks: 9000, met: true },
+  { name: 'more, which its reads pay for', tableBytes: 12e6, blocks: 4000, met: true },
+  { name: 'more than its reads save', tableBytes: 20e6, blocks: 4000, met: false }
+])('a slow load that writes $name', ({ tableBytes, blocks, met }) => {
+  const baseline = { tableBytes: 10e6, keptBytes: 0, entries: 0, filters: 0, blocks: 5000 }
+  expect(slowLimitOf({ load: 'window', baseline, checkout: { ...baseline, tableBytes, blocks } }).met).toBe(met)
 })
 
 test('each listed cost names the last release and a figure, and has a bound and a reason', () => {

@@ -143,6 +143,13 @@ describe.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('r
     }
   })
 
+  test('a slow load counts the work of its reads on both sides', async () => {
+    const { code, stdout, stderr } = await regressions('--only=purge')
+    expect(code, stderr).toBe(0)
+    expect(stdout).toMatch(/purge, baseline .* [1-9]\d{3} .*\n.*purge, checkout .* [1-9]\d{3} /)
+    expect(stdout).toMatch(/^met +purge: tables written/m)
+  })
+
   test('the probe counts each synced write once, also on a slow disk', () => {
     const probe = new Probe(compileProbe(directory.path), directory.path)
     const syncsOf = (puts: number, syncMs: number): number => {
