@@ -57,8 +57,7 @@ function windowOf(everySteps) {
 /** @type {SlowLoad} */
 const misses = {
   prepare: putDocuments,
-  write: (db) => db.batch(times(150, () => del(`${anyDocument()}/preview`))),
-  read: (db) => db.get(anyDocument())
+  write: (db) => db.batch(times(150, () => del(`${anyDocument()}/preview`)))
 }
 
 /** @type {SlowLoad} */
@@ -135,8 +134,7 @@ const tokens = {
   async write(db, step) {
     await db.batch(times(100, (i) => put(tokenOf(step, i), text(40), { ttl: 10_000 })))
     if (step >= 20) await db.batch(times(50, (i) => del(tokenOf(step - 20, i))))
-  },
-  read: (db, step) => db.get(tokenOf(step, 0))
+  }
 }
 
 /** @type {SlowLoad} */
