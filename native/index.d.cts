@@ -145,7 +145,7 @@ declare namespace native {
    */
   function holdDirectory(executor: Executor, fs: FileSystem, path: string): Job<FileSystem>
   type Place = { device: number; inode: number; isDirectory: boolean }
-  type Stat = Place & { size: number; allocatedBytes: number; modifiedMs: number }
+  type Stat = Place & { size: number; allocatedBytes: number; links: number; modifiedMs: number }
   function readFile(executor: Executor, fs: FileSystem, path: string, bytesMax: number): Job<Buffer>
   /** A part of a file. It is shorter than `bytesMax` only at the end of the file. */
   function readRange(executor: Executor, fs: FileSystem, path: string, offset: number, bytesMax: number): Job<Buffer>

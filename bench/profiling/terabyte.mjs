@@ -110,7 +110,8 @@ async function measureSteps(model, directory) {
   const added = made.flatMap(({ add }) => add.map(({ table }) => table))
   const { engine, tree, close } = await treeOf(directory, first, added)
   const health = { refusal: undefined, isNearlyFull: false, isTight: false }
-  const context = { ...defaults, engine, tree, picker, health, snapshots: () => [], expiredMs: () => 0 }
+  const room = { allows: () => true }
+  const context = { ...defaults, engine, tree, picker, health, room, snapshots: () => [], expiredMs: () => 0 }
   const optional = new OptionalMerges(context, () => {})
   const occasion = /** @type {const} */ ({ activity: 'pausing', room: { spaceBytes: terabyte }, tiering: 'left' })
   for (const edit of made) {

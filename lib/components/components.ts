@@ -180,7 +180,7 @@ export class Components {
       onClosed: () => this.idleMaintenance.noteClosed(),
       onRefreshed: () => void this.fileGc.collect()
     })
-    this.fileGc = new FileGc(recovered.disk, directory, this.tree, recovered.lock)
+    this.fileGc = new FileGc(recovered.disk, directory, this.tree, this.health.held, recovered.lock)
     this.tree.pins.onRelease = () => this.health.noteRelease()
     this.crashGuard = new CrashGuard({ disk: recovered.disk, directory, emit: this.emit, names: recovered.guardNames })
     this.installer = this.#makeInstaller()
@@ -253,6 +253,7 @@ export class Components {
         await this.installer.resumeAfterFullDisk()
       },
       compactedBytes: () => this.scheduler.compactedBytes,
+      hasOldSnapshot: () => (this.pins.sequences()[0] ?? Number.POSITIVE_INFINITY) < this.position().sequence,
       collectFiles: () => this.fileGc.collect(),
       onLost: this.#onPoison,
       onMeasured: () => this.scheduler.noteSpace(),

@@ -170,6 +170,7 @@ struct StatWork : DiskWork {
     ObjectBuilder stat(environment->env());
     stat.Number("size", found.size);
     stat.Number("allocatedBytes", found.allocated_bytes);
+    stat.Number("links", found.links);
     stat.Number("modifiedMs", static_cast<double>(found.modified_ms));
     stat.Number("device", found.device);
     stat.Number("inode", found.inode);

@@ -52,6 +52,16 @@ Status MemoryFileSystem::Open(const std::string& path, OpenMode mode, std::uniqu
   return Status::Ok();
 }
 
+namespace {
+
+uint64_t LinksIn(const memory::Node& directory, const NodePointer& file) {
+  uint64_t links = 0;
+  for (const auto& [name, node] : directory.names) links += node == file ? 1 : LinksIn(*node, file);
+  return links;
+}
+
+}  // namespace
+
 Status MemoryFileSystem::Stat(const std::string& path, FileStat* stat) {
   const std::lock_guard<std::mutex> guard(impl_->mutex);
   VARVE_TRY(Begin(memory::kInspect, "cannot stat", path));
@@ -62,6 +72,7 @@ Status MemoryFileSystem::Stat(const std::string& path, FileStat* stat) {
   stat->allocated_bytes = (stat->size + kSector - 1) / kSector * kSector;
   stat->device = impl_->device;
   stat->inode = place.node->number;
+  stat->links = LinksIn(*impl_->root, place.node);
   stat->modified_ms = place.node->modified;
   stat->is_directory = place.node->is_directory;
   return Status::Ok();

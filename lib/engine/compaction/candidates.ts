@@ -51,6 +51,19 @@ export function rewriteOf({ level, table }: PlacedTable, reason: Compaction['rea
   return { reason, inputs: [{ level, tables: [table] }], outputLevel: level, isMove: false, seesSurroundings: true }
 }
 
+/** Joins the newest tables of level 0 into one on that level; undefined if only a few fit into `bytesMax`. */
+export function joinOfLevel0(version: Version, busy: ReadonlySet<number>, bytesMax: number): Compaction | undefined {
+  const tables: TableFile[] = []
+  let bytes = 0
+  for (const table of version.levels[0] ?? []) {
+    bytes += table.fileBytes
+    if (bytes > bytesMax || busy.has(table.number) || !mayBeRewritten(version, { level: 0, table })) break
+    tables.push(table)
+  }
+  if (tables.length < limits.level0Trigger) return undefined
+  return { reason: 'level0', inputs: [{ level: 0, tables }], outputLevel: 0, isMove: false }
+}
+
 /** The merges that bring the tables above a table of the last level down to it, beginning with that of most levels. */
 export function* mergesInto({ picker, version, busy }: Choosing, { level, table }: PlacedTable): Generator<Compaction> {
   if (level !== lastLevel) return

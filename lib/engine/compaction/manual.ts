@@ -1,7 +1,10 @@
 // The compaction that a user requests: it merges the tables of a key range, and then rewrites its value files.
 
+import { sleep } from '../../base/clock.ts'
 import { VarveError } from '../../base/errors.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { startTask } from '../../disk/tasks.ts'
+import { viewMsMax } from '../read/pins.ts'
 import type { FileGc } from '../tree/file-gc.ts'
 import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
@@ -10,7 +13,7 @@ import { listsGarbage } from './expiry.ts'
 import { leastBytesOn } from './file-sizes.ts'
 import { LeveledPicker, pickManual } from './leveled.ts'
 import { inputBytesOf, tablesOf } from './merges.ts'
-import type { Compaction, PickerOptions } from './picker.ts'
+import { type Compaction, neededBytesOf, type PickerOptions } from './picker.ts'
 import type { Scheduler } from './scheduler.ts'
 import { pickWanted } from './value-gc.ts'
 
@@ -21,7 +24,11 @@ export interface ManualContext {
   readonly fileGc: FileGc
   readonly settings: PickerOptions
   readonly time: { readonly now: () => number }
+  readonly isClosed: boolean
 }
+
+/** How long a compaction waits for a holder of tables. An iterator has moved to the present view by then. */
+const holderWait = { mostMs: viewMsMax + 2_000, checkMs: 100 } as const
 
 /** The stored keys of all spaces. */
 export const everySpace = { first: Buffer.alloc(1), last: Buffer.alloc(10, 255) } as const
@@ -86,46 +93,82 @@ function partsOf(whole: Compaction, { tree, settings }: ManualContext, { first, 
   }
 }
 
-function noRoomError(nextPart: NextPart, spaceBytes: number): VarveError {
+function noRoomError({ health, scheduler }: ManualContext, fits: (spaceBytes: number) => boolean): VarveError {
+  const spaceBytes = health.spaceBytes - (health.held.hasHolder ? scheduler.room.keptBytes : 0)
   let bytes = Math.max(spaceBytes, 1 << 16)
-  while (nextPart(bytes) === 'unfit' && bytes < Number.MAX_SAFE_INTEGER) bytes *= 1.25
-  const advice = `Free ${Math.ceil(bytes - spaceBytes)} bytes, and call compact() again`
-  return new VarveError('VARVE_DISK_FULL', `The disk has no room for the next part of the compaction. ${advice}.`)
+  while (!fits(bytes) && bytes < Number.MAX_SAFE_INTEGER) bytes *= 1.25
+  const advice = `Free ${Math.ceil(bytes - spaceBytes)} bytes, and call compact() again.${health.describeHolders()}`
+  return new VarveError('VARVE_DISK_FULL', `The disk has no room for the next part of the compaction. ${advice}`)
+}
+
+/** Returns whether there was a holder of tables that has gone. */
+async function outwaitHolder(context: ManualContext): Promise<boolean> {
+  const { health } = context
+  const endMs = timers.monotonicMs() + holderWait.mostMs
+  while (health.held.mayPass && timers.monotonicMs() < endMs) {
+    await sleep(keepAliveTimers, holderWait.checkMs)
+    if (context.isClosed) return false
+    await startTask(health.measure())
+    if (!health.held.mayPass) return true
+  }
+  return false
 }
 
 async function compactInParts(context: ManualContext, { first, last }: Span, nextPart: NextPart): Promise<void> {
   const { tree, scheduler, health } = context
+  const partFor = (spaceBytes: number): { merge: Compaction | undefined } | undefined => {
+    const merge = nextPart(spaceBytes)
+    return merge === 'unfit' ? undefined : { merge }
+  }
   for (let hasFreedSpace = false; ; ) {
     await startTask(health.measureAfterRemovals())
     const before = tree.version
-    let part: ReturnType<NextPart>
+    let part: ReturnType<typeof partFor>
     await scheduler.runExclusive(() => {
-      part = nextPart(health.spaceBytes)
-      if (part !== 'unfit') return part
+      part = scheduler.room.choose(partFor, ({ merge }) => merge)
+      if (part !== undefined) return part.merge
       // A damaged table prevents its parts too. The whole merge reports it.
       return tree.aside.size > 0 ? pickManual(tree.version, first, last) : undefined
     })
-    if (part !== 'unfit') {
+    if (part !== undefined) {
       // Without a change, the database is closing.
-      if (part === undefined || tree.version === before) return
+      if (part.merge === undefined || tree.version === before) return
       hasFreedSpace = false
     } else if (tree.aside.size > 0) return
-    else if (hasFreedSpace) throw noRoomError(nextPart, health.spaceBytes)
-    else {
+    else if (!hasFreedSpace) {
       await scheduler.freeSpace()
       hasFreedSpace = true
-    }
+    } else if (await outwaitHolder(context)) hasFreedSpace = false
+    else if (context.isClosed) return
+    else throw noRoomError(context, (bytes) => nextPart(bytes) !== 'unfit')
+  }
+}
+
+async function rewriteValueFiles(context: ManualContext, wanted: Set<number>): Promise<void> {
+  const { tree, scheduler, settings } = context
+  while (wanted.size > 0) {
+    let unfitBytes = 0
+    await scheduler.runExclusive(() => {
+      const picked = pickWanted(tree.version, wanted, leastBytesOn(valueLevel, settings))
+      if (picked === undefined) wanted.clear()
+      else if (!scheduler.room.sparesReserve(picked)) unfitBytes = neededBytesOf(picked)
+      else for (const { number } of tablesOf(picked.inputs)) wanted.delete(number)
+      return unfitBytes > 0 ? undefined : picked
+    })
+    if (unfitBytes === 0 || (await outwaitHolder(context))) continue
+    if (context.isClosed) return
+    throw noRoomError(context, (bytes) => bytes >= unfitBytes)
   }
 }
 
 async function compactInSteps(context: ManualContext, span: Span, scope: 'all' | 'garbage'): Promise<void> {
-  const { tree, scheduler, health, fileGc, settings, time } = context
+  const { tree, scheduler, fileGc, time } = context
   const { first, last } = span
   let nextPart: NextPart | undefined
   await scheduler.runExclusive(() => {
     if (scope === 'garbage' && !mayHaveGarbage(tree.version, span, time.now())) return undefined
     const whole = pickManual(tree.version, first, last)
-    if (whole === undefined || inputBytesOf(whole.inputs) <= health.spaceBytes) return whole
+    if (whole === undefined || inputBytesOf(whole.inputs) <= scheduler.room.safeBytes) return whole
     nextPart = partsOf(whole, context, span)
     return undefined
   })
@@ -140,13 +183,6 @@ async function compactInSteps(context: ManualContext, span: Span, scope: 'all' |
       .filter(isWanted)
       .map(({ number }) => number)
   )
-  while (wanted.size > 0) {
-    await scheduler.runExclusive(() => {
-      const picked = pickWanted(tree.version, wanted, leastBytesOn(valueLevel, settings))
-      if (picked === undefined) wanted.clear()
-      for (const { number } of picked?.inputs[0]?.tables ?? []) wanted.delete(number)
-      return picked
-    })
-  }
+  await rewriteValueFiles(context, wanted)
   await fileGc.collect()
 }

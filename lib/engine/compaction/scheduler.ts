@@ -26,8 +26,10 @@ import { Pacing, type Waiting } from '../tree/pacing.ts'
 import type { ReadReport } from '../tree/read-work.ts'
 import { bytesOf, fileBytesOf, type TableFile, valueLevel } from '../tree/version.ts'
 import { Workload } from '../tree/workload.ts'
+import { joinOfLevel0 } from './candidates.ts'
 import { Flusher, type FlusherContext } from './flusher.ts'
 import { Forecast } from './forecast.ts'
+import { MergeRoom } from './merge-room.ts'
 import {
   type Activity,
   type Occasion,
@@ -40,7 +42,7 @@ import { CompactionRunner, type CompactionRunnerContext } from './runner.ts'
 import { joinCreditAfter } from './small-files.ts'
 import { runTablesOf } from './tiers.ts'
 
-export interface SchedulerContext extends CompactionRunnerContext, FlusherContext, OptionalMergesContext {
+export interface SchedulerContext extends CompactionRunnerContext, FlusherContext, Omit<OptionalMergesContext, 'room'> {
   readonly health: Health
   readonly activity: () => Activity
   /** Refuses all further writes. Returns the error to report to callers. */
@@ -84,6 +86,8 @@ const firstWakeMs = 50
 export const shortRunMsMax = 60_000
 /** A merge that may be cancelled is divided if it reads more than this many tables of the usual size. */
 const partTables = 1.5
+/** A join of tables of level 0 takes at most this share of the free space, because they may be held. */
+const level0JoinShare = 1 / 4
 
 const reclaiming = new Set<Compaction['reason']>(['kept', 'expired', 'tombstones', 'garbage', 'values'])
 
@@ -97,6 +101,7 @@ export class Scheduler {
   readonly #flusher: Flusher
   readonly #compactions: CompactionRunner
   readonly optional: OptionalMerges
+  readonly room: MergeRoom
   readonly #workload: Workload
   readonly #pacing: Pacing
   readonly #stalled: StalledWriters
@@ -144,7 +149,8 @@ export class Scheduler {
     // A restart under steady writes must not undo the tiering.
     this.#isTiered = picker.isTiered(tree.version)
     this.#workload = new Workload(engine, tree, this.#isTiered)
-    this.optional = new OptionalMerges(context, () => this.#wakeCompaction())
+    this.room = new MergeRoom(context.health)
+    this.optional = new OptionalMerges({ ...context, room: this.room }, () => this.#wakeCompaction())
     this.#pacing = new Pacing({
       tree,
       workload: this.#workload,
@@ -181,7 +187,7 @@ export class Scheduler {
 
   /** Whether a flush or a compaction is running or due. */
   get hasWork(): boolean {
-    return this.isWorking || this.#pick(this.#dueRoom) !== undefined
+    return this.isWorking || this.#pickDue() !== undefined
   }
 
   /** Whether puts may soon be refused unless a compaction frees space. */
@@ -248,12 +254,12 @@ export class Scheduler {
   }
 
   #nextStep(): (Step & { readonly isOptional: boolean }) | undefined {
-    const due = this.#pick(this.#dueRoom, this.spaceLimits)
+    const due = this.#pickDue(this.spaceLimits)
     this.#isShort = false
     const optional = due === undefined || this.#mayDefer(due) ? this.#nextOptional(due) : undefined
     if (optional !== undefined) return { ...optional, isOptional: true }
     if (due === undefined) this.#checkShortage()
-    const merge = due ?? this.#pickJoin()
+    const merge = due ?? this.#pickForDeletes() ?? this.#pickJoin()
     return merge && { merge, isOptional: false }
   }
 
@@ -267,7 +273,11 @@ export class Scheduler {
     const occasion = this.occasionBeside(due)
     // A program that waits for compactions looks idle, but should not wait for those of an idle database.
     const isWaiting = this.#callers > 0 && (occasion.activity === 'idle' || occasion.activity === 'still')
-    return this.optional.next(isWaiting ? { ...occasion, activity: 'pausing' } : occasion)
+    const activity = isWaiting ? 'pausing' : occasion.activity
+    return this.room.choose(
+      (spaceBytes) => this.optional.next({ ...occasion, activity, room: { ...occasion.room, spaceBytes } }),
+      (step) => ('merge' in step ? step.merge : undefined)
+    )
   }
 
   occasionBeside(due?: Compaction): Occasion {
@@ -282,8 +292,12 @@ export class Scheduler {
     return this.#flusher.counts.flushes === 0 && timers.monotonicMs() - this.#openedMs < shortRunMsMax
   }
 
-  get #dueRoom(): Room {
-    return this.#roomOf(this.#hasMissedDeadline || this.#hasInheritedWork)
+  #pickDue(spaceLimits?: Iterable<SpaceLimit>): Compaction | undefined {
+    const room = this.#roomOf(this.#hasMissedDeadline || this.#hasInheritedWork)
+    return this.room.choose(
+      (spaceBytes) => this.#pick({ ...room, spaceBytes }, spaceLimits),
+      (merge) => merge
+    )
   }
 
   #roomOf(isInParts: boolean): Room {
@@ -333,6 +347,13 @@ export class Scheduler {
     }
   }
 
+  /** While level 0 cannot be merged, the flushes of deletes must not add to it until their writers have to wait. */
+  #pickForDeletes(): Compaction | undefined {
+    const { tree, health } = this.#context
+    const isLong = this.#isShort && (tree.version.levels[0]?.length ?? 0) >= limits.level0Slow
+    return isLong ? joinOfLevel0(tree.version, tree.busy, level0JoinShare * health.spaceBytes) : undefined
+  }
+
   #pickJoin(): Compaction | undefined {
     if (this.#joinsHeld > 0) return undefined
     const { tree, picker, health } = this.#context
@@ -341,8 +362,9 @@ export class Scheduler {
     joins.creditBytes = joinCreditAfter(joins.creditBytes, flushBytes - joins.flushBytes)
     joins.flushBytes = flushBytes
     if (joins.creditBytes === 0 || this.#ending || this.#isShort || health.refusal !== undefined) return undefined
-    const picked = picker.join(tree.version, tree.busy, health.spaceBytes, joins.creditBytes)
-    joins.creditBytes -= bytesOf(picked?.inputs[0]?.tables ?? [])
+    const picked = picker.join(tree.version, tree.busy, this.room.safeBytes, joins.creditBytes)
+    if (picked === undefined || !this.room.allows(picked)) return undefined
+    joins.creditBytes -= bytesOf(picked.inputs[0]?.tables ?? [])
     return picked
   }
 
@@ -354,7 +376,8 @@ export class Scheduler {
     if (picked === undefined) return
     this.#isShort = true
     if (tree.pressure() === 'none') return
-    const bytes = Math.ceil(Math.min(neededBytesOf(picked), Math.max(health.mergePartBytes, health.spaceBytes + 1)))
+    const wholeBytes = neededBytesOf(picked) + (health.held.hasHolder ? health.reserveBytes : 0)
+    const bytes = Math.ceil(Math.min(wholeBytes, Math.max(health.mergePartBytes, health.spaceBytes + 1)))
     if (health.takeFromCopies(bytes - health.spaceBytes)) return
     const error = new VarveError('VARVE_DISK_FULL', `a compaction that is due needs ${bytes} bytes`)
     health.noteFullDisk(error, bytes)
@@ -415,7 +438,7 @@ export class Scheduler {
     health.noteCompacted()
     this.#failing.delete('compaction')
     // The last measurement may have counted both the inputs and the outputs.
-    if (health.isTight && !compaction.isMove) yield* health.measureAfterRemovals()
+    if ((health.isTight || health.isWatchingHolders) && !compaction.isMove) yield* health.measureAfterRemovals()
     return outputs
   }
 

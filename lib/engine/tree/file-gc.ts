@@ -6,18 +6,21 @@ import { join, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { Removals } from '../../disk/removals.ts'
 import { ignoringError, type Task, TaskQueue } from '../../disk/tasks.ts'
+import type { HeldFiles } from './held-files.ts'
 import type { LsmTree } from './lsm-tree.ts'
 
 export class FileGc {
   readonly #removals: Removals
   readonly #directory: string
   readonly #tree: LsmTree
+  readonly #held: HeldFiles
   readonly #queue = new TaskQueue()
 
-  constructor(disk: Disk, directory: string, tree: LsmTree, lock?: native.Lock) {
+  constructor(disk: Disk, directory: string, tree: LsmTree, held: HeldFiles, lock?: native.Lock) {
     this.#removals = new Removals(disk, lock)
     this.#directory = directory
     this.#tree = tree
+    this.#held = held
   }
 
   /** Removes the files that are unused. Others remain for a later call. */
@@ -26,9 +29,20 @@ export class FileGc {
   }
 
   *#collectOnce(): Task<void> {
-    for (const [number, table] of this.#tree.obsolete) {
-      if (this.#tree.pins.has(number, table) || native.tableUses(table.handle) > 0) continue
-      this.#tree.obsolete.delete(number)
+    const { obsolete, pins } = this.#tree
+    const unused: number[] = []
+    for (const [number, table] of obsolete)
+      if (!pins.has(number, table) && native.tableUses(table.handle) === 0) unused.push(number)
+    if (unused.length > 0) yield* this.#held.watch(unused, this.#removeObsolete(unused))
+  }
+
+  *#removeObsolete(numbers: readonly number[]): Task<void> {
+    const { obsolete } = this.#tree
+    for (const number of numbers) {
+      const table = obsolete.get(number)
+      // The tree has been closed.
+      if (table === undefined) return
+      obsolete.delete(number)
       native.release(table.handle)
       yield* this.remove(number)
     }

@@ -18,7 +18,8 @@
 //   - the size of level 0 after these memtables are flushed, so that level 0 can be merged; or the room to rewrite the
 //     largest value file, or to merge the largest table, if that is more.
 //
-// Before puts are refused, backups and snapshots give up the replaced tables that they keep (version-pins.ts).
+// Before puts are refused, backups and snapshots give up the replaced tables that they keep (version-pins.ts). The
+// error names the other holders of tables (held-files.ts).
 //
 // While puts are refused, the space is checked again after growing delays. Puts are accepted again when there is
 // somewhat more than the required space, and the log and the manifest can be written.
@@ -32,6 +33,7 @@ import { afterwards, finish, ignoringError, startTask, type Task } from '../../d
 import { limits } from '../../options/options.ts'
 import { Alarm } from './alarm.ts'
 import { tableDiskShare } from './garbage.ts'
+import { HeldFiles } from './held-files.ts'
 import type { LsmTree } from './lsm-tree.ts'
 import { totalsOf } from './totals.ts'
 import { fileBytesOf, keyLevelsOf, valueFilesOf } from './version.ts'
@@ -57,6 +59,8 @@ export interface HealthContext {
   readonly resumeAfterFullDisk: () => Promise<void>
   /** What the running compaction has written so far. */
   readonly compactedBytes: () => number
+  /** Whether a snapshot or iterator is open that later writes have passed. */
+  readonly hasOldSnapshot: () => boolean
   /** Removes the files of unused tables. */
   readonly collectFiles: () => Promise<void>
   /** The directory was removed, or another process has taken it. */
@@ -91,8 +95,11 @@ const reserveShare = 1 / 8
 const slackShare = 1 / 8
 /** The disk is tight if puts can take less than this share of the database's size. */
 const tightShare = 1 / 4
+/** Held files are ignored up to this share of the reserve. */
+const toleratedShare = 1 / 16
 
 export class Health {
+  readonly held: HeldFiles
   readonly #context: HealthContext
   readonly #alarm = new Alarm(() => this.check())
   #reserveBytes: number | undefined
@@ -121,6 +128,15 @@ export class Health {
 
   constructor(context: HealthContext) {
     this.#context = context
+    const { disk, directory, tree } = context
+    this.held = new HeldFiles({
+      disk,
+      directory,
+      tree,
+      isWatching: () => this.isWatchingHolders,
+      toleratedBytes: () => toleratedShare * this.reserveBytes,
+      onReadsEnded: () => this.check()
+    })
     this.#reserveBytes = context.reserveBytes
     // Without a reserve, the figure would not be renewed.
     if (context.reserveBytes !== 0) this.#freeBytes = context.freeBytes
@@ -202,8 +218,17 @@ export class Health {
 
   /** Whether puts have little room beside the size of the database, so that garbage could fill it. */
   get isTight(): boolean {
+    return this.#lacksRoomFor(tightShare)
+  }
+
+  /** Whether a copy of all tables would take the room of puts. */
+  get isWatchingHolders(): boolean {
+    return this.reserveBytes > 0 && this.#lacksRoomFor(1)
+  }
+
+  #lacksRoomFor(share: number): boolean {
     const ownBytes = fileBytesOf(this.#context.tree.version.levels)
-    return this.#freeBytes !== undefined && this.#freeBytes < this.comfortableBytes + tightShare * ownBytes
+    return this.#freeBytes !== undefined && this.#freeBytes < this.comfortableBytes + share * ownBytes
   }
 
   /** The free space with which puts are still accepted after the next memtable is written. */
@@ -284,6 +309,7 @@ export class Health {
         yield collectFiles()
         if (this.keptLog !== undefined) yield* this.keptLog.drop()
       }
+      yield* this.held.renew()
       const free = yield* ignoringError(disk.freeBytes(directory))
       if (this.#isClosed) return
       this.#freeBytes = free
@@ -302,7 +328,10 @@ export class Health {
     const isShort = free !== undefined && free < this.#requiredBytes(0) && !this.#canAwaitCompaction(free)
     this.#hasCompacted = false
     if (this.#stop === undefined) {
+      // Nothing tells when an unseen holder has gone, and merges may wait for that.
+      const ageMs = this.held.unseenAgeMs
       if (isShort) this.#stopPuts(undefined, 0)
+      else if (ageMs !== undefined) this.#alarm.set(Math.max(ageMs, checkBackoff.firstMs))
       return
     }
     if (free !== undefined) this.#stop.spaceBytesMax = Math.max(this.#stop.spaceBytesMax, this.spaceBytes)
@@ -415,9 +444,17 @@ export class Health {
 
   #errorOf(cause: VarveError | undefined): VarveError {
     const missingBytes = this.#missingBytes
+    const holders = this.describeHolders()
     return cause === undefined
-      ? reserveError(this.#freeBytes ?? 0, this.reserveBytes, missingBytes)
-      : fullError(cause, missingBytes)
+      ? reserveError(this.#freeBytes ?? 0, this.reserveBytes, missingBytes, holders)
+      : fullError(cause, missingBytes, holders)
+  }
+
+  /** The end of an error message, which names what keeps deleted entries on the disk. It is empty if nothing does. */
+  describeHolders(): string {
+    const snapshot =
+      'An open snapshot or iterator keeps the entries that were deleted or replaced after it was opened: close it.'
+    return ['', ...this.held.describe(), ...(this.#context.hasOldSnapshot() ? [snapshot] : [])].join(' ')
   }
 
   #stopPuts(cause: VarveError | undefined, neededBytes: number): void {
@@ -425,6 +462,7 @@ export class Health {
     this.#stop = { error, cause, neededBytes, spaceBytesMax: this.#freeBytes === undefined ? 0 : this.spaceBytes }
     this.#checks = 0
     this.counts.stops++
+    this.#alarm.clear()
     this.#alarm.set(checkBackoff.firstMs)
     this.#context.onStop(true)
     this.#context.emit('stall', { reason: 'disk', error, freeBytes: this.#freeBytes, reserveBytes: this.reserveBytes })
@@ -483,16 +521,16 @@ const reasonOf = (refusal: Error): 'descriptors' | 'io' => (isOutOfDescriptors(r
 
 const adviceOf = (missingBytes: number): string => (missingBytes > 0 ? `Free ${missingBytes} bytes` : 'Free some space')
 
-function fullError(cause: VarveError, missingBytes: number): VarveError {
+function fullError(cause: VarveError, missingBytes: number, holders: string): VarveError {
   const { file, offset, message } = cause
-  const text = `The disk is full: ${message}. ${adviceOf(missingBytes)}: writes then resume automatically, or at once with resume().`
+  const text = `The disk is full: ${message}. ${adviceOf(missingBytes)}: writes then resume automatically, or at once with resume().${holders}`
   return new VarveError('VARVE_DISK_FULL', text, { cause, file, offset })
 }
 
-function reserveError(free: number, reserve: number, missingBytes: number): VarveError {
+function reserveError(free: number, reserve: number, missingBytes: number, holders: string): VarveError {
   return new VarveError(
     'VARVE_DISK_FULL',
     `The disk is nearly full: ${free} bytes are free, too few with a reserve of ${reserve} (limits.diskReserveBytes). ` +
-      `${adviceOf(missingBytes)}; deletes still work, and writes resume automatically.`
+      `${adviceOf(missingBytes)}; deletes still work, and writes resume automatically.${holders}`
   )
 }

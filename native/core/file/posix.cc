@@ -98,6 +98,7 @@ Status PosixFileSystemImpl::Stat(const std::string& path, FileStat* stat) {
   stat->allocated_bytes = static_cast<uint64_t>(system.st_blocks) * 512;
   stat->device = static_cast<uint64_t>(system.st_dev);
   stat->inode = static_cast<uint64_t>(system.st_ino);
+  stat->links = static_cast<uint64_t>(system.st_nlink);
   stat->modified_ms = ModifiedMs(system);
   stat->is_directory = S_ISDIR(system.st_mode);
   return Status::Ok();

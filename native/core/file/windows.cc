@@ -93,6 +93,7 @@ Status WindowsFileSystem::Stat(const std::string& path, FileStat* stat) {
   stat->allocated_bytes = static_cast<uint64_t>(standard.AllocationSize.QuadPart);
   stat->device = key.first;
   stat->inode = key.second;
+  stat->links = standard.NumberOfLinks;
   stat->modified_ms = ToUnixMs(information.ftLastWriteTime);
   stat->is_directory = standard.Directory;
   return Status::Ok();

@@ -166,7 +166,7 @@ test.each([
     pressure: () => 'none'
   }
   const disk = { renewLock: async () => {}, freeBytes: async () => 900 * MiB }
-  const listeners = { onMeasured() {}, onStop() {}, emit() {}, compactedBytes: () => 0 }
+  const listeners = { onMeasured() {}, onStop() {}, emit() {}, compactedBytes: () => 0, hasOldSnapshot: () => false }
   const context = { tree, disk, reserveBytes: 64 * MiB, segmentBytes: 8 * MiB, isOverBudget: () => false, ...listeners }
   const health = new Health(context as unknown as HealthContext)
   health.check()

@@ -12,11 +12,17 @@ async function measured({ busy = [1], free = 250, hasCompacted = false, keptByte
     }
   }
   // The reserve, the next flush and its compaction need 100 bytes each.
-  const sizes = { memtableSize: { bytes: 100 }, unflushedBytes: () => 100, pressure: () => 'none' }
-  const tree = { version: { levels: [] }, pins, busy: new Set(busy), aside: new Map(), ...sizes }
+  const sizes = {
+    memtableSize: { bytes: 100 },
+    memtableBytes: () => 100,
+    unflushedBytes: () => 100,
+    pressure: () => 'none'
+  }
+  const files = { version: { levels: [] }, busy: new Set(busy), aside: new Map(), obsolete: new Map() }
+  const tree = { ...files, pins, ...sizes }
   const disk = { renewLock: async () => {}, freeBytes: async () => free + keptBytes - pins.keptForCopiesBytes }
   const listeners = { onMeasured() {}, onStop() {}, emit() {}, collectFiles: async () => {} }
-  const gauges = { isOverBudget: () => false, compactedBytes: () => compactedBytes }
+  const gauges = { isOverBudget: () => false, hasOldSnapshot: () => false, compactedBytes: () => compactedBytes }
   const context = { tree, disk, reserveBytes: 100, segmentBytes: 0, ...gauges, ...listeners }
   const health = new Health(context as unknown as HealthContext)
   if (hasCompacted) health.noteCompacted()
