@@ -4,7 +4,6 @@ import { sleep } from '../../base/clock.ts'
 import { VarveError } from '../../base/errors.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { startTask } from '../../disk/tasks.ts'
-import { viewMsMax } from '../read/pins.ts'
 import type { FileGc } from '../tree/file-gc.ts'
 import type { Health } from '../tree/health.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
@@ -28,7 +27,7 @@ export interface ManualContext {
 }
 
 /** How long a compaction waits for a holder of tables. An iterator has moved to the present view by then. */
-const holderWait = { mostMs: viewMsMax + 2_000, checkMs: 100 } as const
+const holderWait = { mostMs: 7_000, checkMs: 100 } as const
 
 /** The stored keys of all spaces. */
 export const everySpace = { first: Buffer.alloc(1), last: Buffer.alloc(10, 255) } as const

@@ -17,7 +17,7 @@ export class MergeRoom {
   /** The part of the reserve that only a merge that returns its room may use. */
   get keptBytes(): number {
     const { reserveBytes, held, refusal } = this.#health
-    return held.hasHolder && refusal !== undefined ? reserveBytes : reserveBytes / 2
+    return held.isCertain && refusal !== undefined ? reserveBytes : reserveBytes / 2
   }
 
   /** The room in which any merge may run. */

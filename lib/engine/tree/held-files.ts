@@ -36,7 +36,7 @@ interface Loss {
   readonly unseenBytes: number
   /** The capacity without that space. */
   readonly capacityBytes: number
-  /** The newest of these files, and the newest one that the same holder may have. */
+  /** The newest table that the holder certainly has, and the newest one that it may have. */
   readonly numbers: { readonly proven: number; readonly suspected: number }
   readonly timeMs: number
 }
@@ -96,6 +96,11 @@ export class HeldFiles {
     return this.#linked.length > 0 || this.mayPass
   }
 
+  /** Whether more than an old measurement speaks for a holder. */
+  get isCertain(): boolean {
+    return this.#linked.length > 0 || this.#isReading || this.unseenAgeMs !== undefined
+  }
+
   /** Whether the table keeps its space after it is replaced. */
   has(table: TableFile): boolean {
     return this.#isLinked(table) || this.#isReading || table.number <= (this.#unseen?.numbers.suspected ?? 0)
@@ -152,7 +157,7 @@ export class HeldFiles {
       bytes: (loss?.bytes ?? 0) + bytes,
       unseenBytes: (loss?.unseenBytes ?? 0) + Math.max(0, bytes - linkedBytes),
       capacityBytes: after.most,
-      numbers: { proven: Math.max(loss?.numbers.proven ?? 0, ...numbers), suspected },
+      numbers: { proven: Math.max(loss?.numbers.proven ?? 0, Math.min(...numbers)), suspected },
       timeMs: timers.monotonicMs()
     }
   }

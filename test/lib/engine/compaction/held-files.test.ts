@@ -93,7 +93,7 @@ describe.each([
   test.each([
     { values: 'small', valueBytes: 1000, more: {} },
     { values: 'large', valueBytes: 10_000, more: { largeValueBytes: 4096 } }
-  ])('deletes of $values values leave half of the reserve, and puts resume without it', async (row) => {
+  ])('deletes of $values values leave the reserve, and puts resume without it', async (row) => {
     const { machine, db, freeBytes, thin } = await full(row.valueBytes, row.more)
     const release = await machine.run(hold(machine, db))
     for (let round = 0; round < 3; round++) {
@@ -146,6 +146,32 @@ describe.each([
     expect(await machine.run(db.count())).toBe(0.9 * count)
     await machine.run(db.close())
   })
+})
+
+test('a reader that stays for minutes leaves half of the reserve too', async () => {
+  const { machine, db, freeBytes, thin } = await full()
+  const release = await machine.run(reader(machine, db))
+  for (let round = 0; round < 4; round++) {
+    await thin(round)
+    await machine.sleep(70_000)
+  }
+  expect(freeBytes()).toBeGreaterThan(reserveBytes / 2)
+  expect((await failureOf(() => machine.run(db.put('new', '1')))).message).toMatch(/reader/)
+  await machine.run(release())
+  await machine.run(db.close())
+})
+
+test('merges go on although another program has taken the space that a reader has returned', async () => {
+  const { machine, db, freeBytes, grow, thin } = await full()
+  const release = await machine.run(reader(machine, db))
+  for (const from of [0, 1]) await thin(from)
+  await machine.sleep(5000)
+  const before = freeBytes()
+  await machine.run(release())
+  grow(before - freeBytes())
+  await machine.sleep(90_000)
+  await machine.run(db.put('new', '1'))
+  await machine.run(db.close())
 })
 
 test('compact() waits for a reader that refreshes', async () => {
