@@ -109,6 +109,7 @@ export class Health {
   #checks = 0
   #measuring: Promise<void> | undefined
   #checkingLock: Promise<void> | undefined
+  #findingHolders: Promise<void> | undefined
   #reported: HealthState = 'ok'
   #isClosed = false
   /** Whether a compaction has ended since the free space was last judged. */
@@ -271,6 +272,7 @@ export class Health {
     if (this.#measuring !== undefined) yield this.#measuring
     this.check()
     if (this.#measuring !== undefined) yield this.#measuring
+    if (this.#findingHolders !== undefined) yield this.#findingHolders
   }
 
   /** `measure` for the room that the last compaction has left. */
@@ -309,7 +311,6 @@ export class Health {
         yield collectFiles()
         if (this.keptLog !== undefined) yield* this.keptLog.drop()
       }
-      yield* this.held.renew()
       const free = yield* ignoringError(disk.freeBytes(directory))
       if (this.#isClosed) return
       this.#freeBytes = free
@@ -324,6 +325,11 @@ export class Health {
     yield* this.#readFreeBytes(slack)
     if (this.#isClosed) return
     const free = this.#freeBytes
+    // This runs beside the measurement, because copies would give way for a figure that is judged late.
+    if (this.isWatchingHolders || this.held.hasHolder || this.held.bytes > 0)
+      this.#findingHolders ??= afterwards(startTask(this.#findHolders()), () => {
+        this.#findingHolders = undefined
+      })
     this.#context.onMeasured()
     const isShort = free !== undefined && free < this.#requiredBytes(0) && !this.#canAwaitCompaction(free)
     this.#hasCompacted = false
@@ -347,6 +353,14 @@ export class Health {
       this.#checks++
       if (this.#stop !== undefined) this.#alarm.set(backoffMs(this.#checks, checkBackoff))
     }
+  }
+
+  *#findHolders(): Task<void> {
+    const hadHolder = this.held.hasHolder
+    yield* this.held.renew()
+    if (this.#isClosed || !(hadHolder || this.held.hasHolder)) return
+    if (this.#stop !== undefined) this.#stop.error = withoutFrames(this.#errorOf(this.#stop.cause))
+    this.#context.onMeasured()
   }
 
   // A running compaction occupies the room that is required for one, and returns it at its end. Neither puts nor copies
@@ -513,6 +527,7 @@ export class Health {
     this.#isClosed = true
     this.#alarm.end()
     await this.#measuring
+    await this.#findingHolders
     await this.#checkingLock
   }
 }

@@ -161,13 +161,27 @@ test.each([
   const tree = {
     version: modelOf(256 * GiB, tableMiB * MiB).version,
     memtableSize: { bytes: 16 * MiB },
+    memtableBytes: () => 0,
     unflushedBytes: () => 0,
+    obsolete: new Map(),
     pins: { keptForCopiesBytes: 0 },
     pressure: () => 'none'
   }
-  const disk = { renewLock: async () => {}, freeBytes: async () => 900 * MiB }
+  const disk = {
+    renewLock: async () => {},
+    freeBytes: async () => 900 * MiB,
+    stored: { stat: async () => ({ links: 1 }) }
+  }
   const listeners = { onMeasured() {}, onStop() {}, emit() {}, compactedBytes: () => 0, hasOldSnapshot: () => false }
-  const context = { tree, disk, reserveBytes: 64 * MiB, segmentBytes: 8 * MiB, isOverBudget: () => false, ...listeners }
+  const context = {
+    tree,
+    disk,
+    directory: '/data',
+    reserveBytes: 64 * MiB,
+    segmentBytes: 8 * MiB,
+    isOverBudget: () => false,
+    ...listeners
+  }
   const health = new Health(context as unknown as HealthContext)
   health.check()
   await expect.poll(() => health.freeBytes).toBe(900 * MiB)

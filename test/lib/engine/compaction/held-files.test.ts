@@ -162,7 +162,7 @@ test('a reader that stays for minutes leaves half of the reserve too', async () 
 })
 
 test('merges go on although another program has taken the space that a reader has returned', async () => {
-  const { machine, db, freeBytes, grow, thin } = await full()
+  const { machine, db, freeBytes, grow, thin } = await full(1000, { tableBytes: 32 << 10 })
   const release = await machine.run(reader(machine, db))
   for (const from of [0, 1]) await thin(from)
   await machine.sleep(5000)
