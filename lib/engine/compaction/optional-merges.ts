@@ -35,6 +35,7 @@ import {
   sumOf,
   tombstoneBytes
 } from './garbage-estimates.ts'
+import type { MergeRoom } from './merge-room.ts'
 import { inputBytesOf, runsBelow, tablesOf } from './merges.ts'
 import { type Compaction, neededBytesOf, type Picker, type Room } from './picker.ts'
 import { mergedBytesMaxOf } from './tiers.ts'
@@ -50,6 +51,7 @@ export interface OptionalMergesContext extends EstimatesContext {
   readonly picker: Picker
   readonly tableBytes: number
   readonly health: Pick<Health, 'refusal' | 'isNearlyFull' | 'isTight'>
+  readonly room: Pick<MergeRoom, 'allows'>
 }
 
 /** The state of the scheduler. */
@@ -309,7 +311,7 @@ export class OptionalMerges {
 
   /** Without a reserve the free space is unknown, so a merge that has filled the disk would do so again and again. */
   #mayTry(merge: Compaction, { spaceBytes }: Room): boolean {
-    if (neededBytesOf(merge) > this.#quickBytes) return false
+    if (neededBytesOf(merge) > this.#quickBytes || !this.#context.room.allows(merge)) return false
     return Number.isFinite(spaceBytes) || !tablesOf(merge.inputs).some((table) => this.#retryBytes.has(table))
   }
 

@@ -37,7 +37,7 @@ async function full(valueBytes = 1000, more: OpenOptions = {}) {
   await machine.run(first.close())
   const db = await open()
   await machine.run(db.del('none'))
-  const freeBytes = (): number => native.memoryFreeBytes(machine.fs)
+  const freeBytes = (): number => native.diskSpaceNow(machine.fs, '/').freeBytes
   let capacity = ample
   const grow = (bytes: number): void => {
     capacity += bytes
