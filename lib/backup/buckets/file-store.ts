@@ -73,8 +73,7 @@ export class FileStore implements ObjectStore {
       } catch (error) {
         if (nativeCode(error) !== 'EXISTS') throw isLinkRefused(error) ? noConditionalWrites(this.#root) : error
         // NFS repeats a request whose reply was lost, and then reports the link that it has made itself.
-        const [mine, there] = await Promise.all([this.#disk.stat(from), this.#disk.stat(to)])
-        return mine.inode === there.inode ? 'unsure' : 'exists'
+        return (await this.#disk.stat(from)).links > 1 ? 'unsure' : 'exists'
       }
     })
   }

@@ -2,13 +2,14 @@
 import { readdirSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import native from '#native'
 import { requestUrl } from '../../../../lib/backup/buckets/aws/s3-client.ts'
 import { partSizeFor } from '../../../../lib/backup/buckets/aws/s3-store.ts'
 import type { Bucket } from '../../../../lib/backup/buckets/bucket.ts'
 import { gather } from '../../../../lib/backup/buckets/chunks.ts'
 import { decrypt, encrypt } from '../../../../lib/backup/buckets/encryption.ts'
+import { Disk } from '../../../../lib/disk/fs.ts'
 import { checkBucketOptions, parseLocation } from '../../../../lib/options/bucket.ts'
 import { realEnvironment } from '../../../../lib/options/options.ts'
 import { parseKey } from '../../../../lib/options/values.ts'
@@ -58,6 +59,16 @@ const hangNext = (): Promise<void> =>
 
 describe('s3://', () => bucketContract(() => s3))
 describe('file://', () => bucketContract(() => ({ url: pathToFileURL(scratch()).href })))
+
+test('only one call creates an object on a drive that reports the same inode for all files', async () => {
+  const { stat } = Disk.prototype
+  const spy = vi.spyOn(Disk.prototype, 'stat').mockImplementation(async function (this: Disk, path) {
+    return { ...(await stat.call(this, path)), inode: 0 }
+  })
+  atEnd(() => spy.mockRestore())
+  const folder = bucketAt(pathToFileURL(scratch()).href)
+  expect([await folder.create('o', value), await folder.create('o', value)]).toEqual([true, false])
+})
 
 describe('a request', () => {
   test('is repeated after faults that may pass, with growing pauses', async () => {
