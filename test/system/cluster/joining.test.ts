@@ -92,12 +92,47 @@ test('a member that was removed while it was down learns it at its start', async
   expect(site.nodes.has(3)).toBe(false)
 })
 
-test('a node with a database of its own does not join', async () => {
-  const site = await Site.empty()
-  const own = await open(site.directory(4))
+async function putDatabase(site: Site, n: number): Promise<void> {
+  await using own = await open(site.directory(n))
   await own.put('mine', '1')
-  await own.close()
-  await expect(site.start(4, { joinToken: 'any' })).rejects.toThrow('empty data directory')
+}
+
+test('a node with a database of its own does not join', async () => {
+  const site = await Site.ofThree()
+  await putDatabase(site, 4)
+  await expect(site.start(4, await site.invite(4))).rejects.toThrow('empty data directory')
+})
+
+test.each([
+  { holder: 1, withToken: [2, 3] },
+  { holder: 3, withToken: [1] },
+  { holder: 2, withToken: [1, 2, 3] }
+])('used tokens do not hinder a restore: %j', async ({ holder, withToken }) => {
+  const site = await Site.empty()
+  await putDatabase(site, holder)
+  await Promise.all([1, 2, 3].map((n) => site.start(n, withToken.includes(n) ? { joinToken: 'used' } : {})))
+  for (const n of [1, 2, 3]) expect(await site.get(n, 'mine')).toBe('1')
+})
+
+test('used tokens do not hinder the restore of an archive', async () => {
+  const site = await Site.empty()
+  const start = (n: number) => site.start(n, { seed: () => putDatabase(site, n), ...(n < 3 && { joinToken: 'used' }) })
+  await Promise.all([1, 2, 3].map(start))
+  for (const n of [1, 2, 3]) expect(await site.get(n, 'mine')).toBe('1')
+})
+
+test.each([1, 3])('node %i begins no empty cluster if it has a token', async (withToken) => {
+  const site = await Site.empty()
+  const starts = [1, 2, 3].map((n) => site.start(n, n === withToken ? { joinToken: 'used' } : {}))
+  await expect(starts[withToken - 1]).rejects.toThrow(/has a join token, but.*remove cluster\.join_token/)
+  expect(site.nodes.size).toBe(0)
+})
+
+test('nodes that all have a token and no data name the token while they wait', async () => {
+  const site = await Site.empty()
+  for (const n of [1, 2, 3]) site.start(n, { joinToken: 'used' }).catch(() => {})
+  await site.says(/^2: Waiting for a leader.*remove cluster\.join_token/)
+  expect(site.nodes.size).toBe(0)
 })
 
 test('a member moves while the others run, and clients are told its new address', async () => {

@@ -1,6 +1,8 @@
 // Join: makes a node that is not a member into one. It founds a cluster with its peers (bootstrap/bootstrapping.ts),
-// unless it has a join token, has been a member before, or finds that a peer belongs to a cluster already. Then it asks
-// to join.
+// unless it has been a member before, or finds that a peer belongs to a cluster already. Then it asks to join.
+//
+// A join token may be new, or left over in the configuration of a cluster that is being restored. So an empty node with
+// a token asks to join, until a peer that founds a cluster turns to it. No node with a token founds one without data.
 
 import { randomUUID } from 'node:crypto'
 import { type Clock, newestClusterVersion, sleep } from '../../../../lib/internal/base.ts'
@@ -54,6 +56,9 @@ const addressesMax = 64
 const alone = 'This node knows no other member. Name one in peers, or restore a backup if it was the only member.'
 const withoutMajority =
   'If a majority has empty or old disks, stop all nodes and run "varve cluster recover" on the newest directory.'
+const withoutCluster = 'To begin a new cluster instead, remove cluster.join_token.'
+const nothingToJoin = (name: string): string =>
+  `Node "${name}" has a join token, but none of its peers belongs to a cluster or holds data. Give one of them its data directory or a restored backup. To begin an empty cluster, remove cluster.join_token.`
 
 /** Ends the join before any other node has seen a plan. The node has to call `seed`, and start again without it. */
 export const mustSeed: Error = new Error('The new cluster has no data yet.')
@@ -66,6 +71,9 @@ export class Join {
   readonly #arrival: Arrival
   readonly #bootstrapping: Bootstrapping | undefined
   readonly #addresses: Set<string>
+  /** The node takes part in a bootstrap only once a peer has asked it to. */
+  #awaitsFounder: boolean
+  #isAskedToFound = false
   #lastReason = ''
 
   constructor(options: JoinOptions, arrival: Arrival, self: MemberInfo) {
@@ -80,7 +88,8 @@ export class Join {
       if (id === metadata.memberId || metadata.state.unconfirmed?.includes(id)) continue
       for (const address of addresses.peer) this.#addresses.add(address)
     }
-    const mayFound = clusterId === '' && joinToken === undefined && known === undefined
+    const mayFound = clusterId === '' && known === undefined
+    this.#awaitsFounder = joinToken !== undefined && record === undefined && !holdsData
     // A founder continues to answer: another node may have stopped before it learned that the cluster was formed.
     if (loss !== undefined || (record === undefined && !mayFound)) return
     this.#bootstrapping = new Bootstrapping({
@@ -88,8 +97,10 @@ export class Join {
       peers,
       record,
       persist: async (next) => {
-        const plansEmpty = !next.isFormed && next.plan.dataHolder === none && next.plan.members[0]?.id === self.id
+        const isEmpty = !next.isFormed && next.plan.dataHolder === none
+        const plansEmpty = isEmpty && next.plan.members[0]?.id === self.id
         if (plansEmpty && options.seed !== undefined) throw mustSeed
+        if (isEmpty && joinToken !== undefined) return nothingToJoin(self.name)
         const objection = plansEmpty ? await options.objectionToEmpty?.() : undefined
         if (objection === undefined) await metadata.saveBootstrap(next)
         return objection
@@ -101,7 +112,9 @@ export class Join {
   }
 
   readonly answer: OnStatement = (statement, peer, version) => {
-    if (this.#bootstrapping === undefined) throw badBytes('this node takes no part in a bootstrap')
+    this.#isAskedToFound = true
+    if (this.#bootstrapping === undefined || this.#awaitsFounder)
+      throw badBytes('this node takes no part in a bootstrap')
     return this.#bootstrapping.answer(statement, peer, version)
   }
 
@@ -116,6 +129,8 @@ export class Join {
 
   /** Resolves once the directory is that of a member: with the plan if the node has founded the cluster. */
   async run(transport: Transport): Promise<Plan | undefined> {
+    if (this.#awaitsFounder && (await this.#join(transport))) return undefined
+    this.#awaitsFounder = false
     const plan = this.#bootstrapping && (await this.#found(transport, this.#bootstrapping))
     if (plan === undefined) await this.#join(transport)
     else {
@@ -163,7 +178,8 @@ export class Join {
     }
   }
 
-  async #join(transport: Transport): Promise<void> {
+  /** Resolves with false if the node has to take part in a bootstrap instead. */
+  async #join(transport: Transport): Promise<boolean> {
     const { directory, onWarning, freeBytes = () => freeBytesAt(directory) } = this.#options
     const { metadata, holdsData, loss } = this.#arrival
     if (holdsData) {
@@ -171,6 +187,7 @@ export class Join {
     }
     if (loss !== undefined) onWarning?.(`${loss} This node asks to join its cluster under a new id.`)
     const known = await this.#admission(transport)
+    if (known === undefined) return false
     const aside = loss === undefined ? undefined : await setAside(directory, this.#arrival, known.clusterId)
     if (metadata.state.expendableId !== undefined && freeBytes() < (metadata.state.lackOfRoom?.neededBytes ?? 0)) {
       await deleteExpendable(directory, metadata)
@@ -178,10 +195,11 @@ export class Join {
     } else if (aside !== undefined) onWarning?.(`The files of the former member are in ${aside}. They can be deleted.`)
     await metadata.save({ known, bootstrap: undefined, lackOfRoom: undefined })
     await this.#become(known.clusterId, storedOf(known.roster.founding, { members: [], version: known.roster.version }))
+    return true
   }
 
-  /** Asks all known members until one of them has this node in its member list. */
-  async #admission(transport: Transport): Promise<{ clusterId: string; roster: MemberList }> {
+  /** Asks all known members until one of them has this node in its member list, or there are none but founders. */
+  async #admission(transport: Transport): Promise<{ clusterId: string; roster: MemberList } | undefined> {
     const { joinToken, clock, electionTimeoutMs } = this.#options
     const { metadata, id, loss, isIntact } = this.#arrival
     const token = isIntact ? undefined : joinToken
@@ -197,6 +215,8 @@ export class Join {
         (one): one is Answered => 'peer' in one && one.roster !== undefined && one.peer.clusterId !== ''
       )
       joins ??= answers[0]?.peer.clusterId
+      const mayFound = joins === undefined && this.#awaitsFounder && this.#bootstrapping !== undefined
+      if (mayFound && this.#isAskedToFound) return undefined
       let isFault = all.length === 0
       let reason = all.flatMap((one) =>
         'peer' in one || !['REFUSED', 'IDENTITY', 'INSECURE', 'TLS'].includes(one.code) ? [] : one.message
@@ -219,7 +239,7 @@ export class Join {
       if (isIntact && clock.monotonicMs() >= endMs) await this.#stay(reason ?? 'No leader has admitted it.')
       if (all.length === 0) reason = alone
       const trouble = answers.length === 0 ? transport.lookupTroubleOf([...this.#addresses]) : undefined
-      const usual = isIntact ? '' : ` ${withoutMajority}`
+      const usual = isIntact ? '' : ` ${mayFound ? withoutCluster : withoutMajority}`
       const advice =
         trouble === undefined ? usual : ` The lookup of ${trouble.host} ${lookupVerb(trouble)}. ${lookupAdvice}`
       reason ??= `Waiting for a leader among ${[...this.#addresses].join(', ')} to admit this node.${advice}`
