@@ -3,8 +3,6 @@
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { exposeAll } from '../../dist/server/http/metrics/all.js'
-import { Exposition } from '../../dist/server/http/metrics/exposition.js'
-import { exposeCertificates } from '../../dist/server/http/metrics/operations.js'
 import { ProcessMetrics } from '../../dist/server/http/metrics/process.js'
 import { filesUnder, inRoot } from '../support/project.mjs'
 import { code, escaped, grouped, table } from './markdown.mjs'
@@ -36,10 +34,7 @@ async function scrape() {
   const given = { process, shard: undefined }
   const text = await exposeAll(new Proxy(given, { get: (_, name) => (name in given ? given[name] : anything) }))
   process.close()
-  // `exposeAll` takes the certificates from this process, which has none.
-  const certificates = new Exposition()
-  exposeCertificates(certificates, anything)
-  return text + certificates.text
+  return text
 }
 
 /**

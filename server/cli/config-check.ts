@@ -6,6 +6,7 @@ import { Command } from 'commander'
 import type { KeyName } from '../base/config/keys.ts'
 import type { Effective } from '../base/config/load.ts'
 import { isEncryptionKey, secretFileFault } from '../base/config/secret-files.ts'
+import { certificateFindings } from '../start/certificates.ts'
 import { faultsOf, type Rule, validate } from '../start/validation.ts'
 import { effectiveConfig, loadServerConfig } from '../tooling/local/server-config.ts'
 import { exitCodes } from '../tooling/terminal/exit.ts'
@@ -57,7 +58,8 @@ async function check(file: string, isStrict: boolean): Promise<Record<'faults' |
   if (!loaded.ok) return { faults: [...unreadable, ...loaded.faults], notes: [] }
   const rules = validate(loaded, { readsFiles })
   const trial = await tryStart(loaded, readsFiles)
-  const faults = [...rules.faults, ...trial.faults, ...(isStrict ? trial.lacks : [])]
+  const tls = readsFiles && rules.faults.length === 0 ? await certificateFindings(loaded) : { faults: [], warnings: [] }
+  const faults = [...rules.faults, ...tls.faults, ...trial.faults, ...(isStrict ? trial.lacks : [])]
   if (faults.length > 0) return { faults, notes: [] }
   return {
     faults,
@@ -66,6 +68,7 @@ async function check(file: string, isStrict: boolean): Promise<Record<'faults' |
       ...loaded.notes,
       ...loaded.misnamed.map(({ warning }) => warning),
       ...rules.warnings,
+      ...tls.warnings,
       ...trial.warnings,
       ...fileNotes(loaded, readsFiles),
       ...etcdNotes(loaded, file)

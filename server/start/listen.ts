@@ -5,6 +5,7 @@ import type { ServerConfig } from '../base/config/config.ts'
 import { connectionsFor, ioThreadsFor, usableCores } from '../base/config/machine.ts'
 import { version } from '../base/config/version.ts'
 import { endpointText, isWildcard } from '../base/net/addresses.ts'
+import type { CertificateFiles } from '../base/net/certificate-files.ts'
 import type { Address } from '../base/net/connection.ts'
 import { isLoopback } from '../base/net/loopback.ts'
 import type { TlsOptions } from '../base/net/tls.ts'
@@ -34,7 +35,16 @@ export const keysAsNames: SettingNames = { host: 'server.host', port: 'the optio
 export async function listen(
   parts: Pick<
     ServerOptions,
-    'store' | 'shards' | 'users' | 'backups' | 'onShutdown' | 'configFile' | 'stalls' | 'plainPaths' | 'consoleUrl'
+    | 'store'
+    | 'shards'
+    | 'users'
+    | 'backups'
+    | 'onShutdown'
+    | 'configFile'
+    | 'stalls'
+    | 'plainPaths'
+    | 'consoleUrl'
+    | 'tls'
   >,
   config: ServerConfig,
   log: Log,
@@ -58,7 +68,6 @@ export async function listen(
         parts.store.cluster === undefined || !hasTcp ? [] : clusterPortsOf(config, parts.store.cluster.members),
       limits: { ...Object.fromEntries(given), connectionsMax },
       ioThreads: config.server.ioThreads ?? ioThreadsFor(usableCores()),
-      tls: tlsOf(config, log),
       insecure,
       dataBytesMax: config.storage.dataBytesMax,
       evictionPolicy: config.storage.eviction,
@@ -86,18 +95,16 @@ export async function listen(
   }
 }
 
-function tlsOf({ tls: { cert, key, ca, clientAuth, mode } }: ServerConfig, log: Log): TlsOptions | undefined {
-  if (cert === undefined || key === undefined) return undefined
-  const onReload = (fault: string | undefined) => {
-    if (fault === undefined) log.info('new certificates are in force')
-    else log.error(fault)
-  }
-  return { cert, key, ca, clientAuth, mode, onReload }
-}
+export const tlsOf = (
+  { tls: { cert, key, ca, clientAuth, mode } }: ServerConfig,
+  files: CertificateFiles | undefined
+): TlsOptions | undefined =>
+  cert === undefined || key === undefined ? undefined : { cert, key, ca, clientAuth, mode, files }
 
 /** `started` is read at each request, because its parts start after this port. */
 export async function listenHttp(
   started: {
+    readonly certificates?: CertificateFiles | undefined
     readonly server?: Server
     readonly served?: ServedStore
     readonly stalls?: MetricSources['stalls']
@@ -134,13 +141,13 @@ export async function listenHttp(
     stalls: started.stalls,
     plainPaths: started.server?.view.plainPaths,
     backups: started.server?.view.backups?.status,
+    certificates: started.certificates,
     waiting,
     process,
     nodeId: config.node.id,
     version: version()
   })
   try {
-    const tls = tlsOf(config, log)
     return await AdminServer.listen({
       host,
       port,
@@ -152,8 +159,7 @@ export async function listenHttp(
       stopChecks: () => stopChecksOf(sources()),
       console: config.http.console ? (request) => answerConsole(request, started.console ?? waiting()) : undefined,
       rest: config.http.rest ? rest : undefined,
-      // The port for clients logs when the files change.
-      tls: tls && { ...tls, onReload: () => {} },
+      tls: tlsOf(config, started.certificates),
       metrics: () => exposeAll(sources()),
       onFault: (error) => log.error({ err: error }, 'a fault of the HTTP port')
     })
@@ -218,7 +224,9 @@ export async function openRest(
 /** Keeps the code of the system, such as EADDRINUSE. */
 function listenFailure(error: unknown, address: Address, names: SettingNames): Error {
   const code = codeOf(error)
-  const message = listenFault(code, address, names) ?? messageOf(error)
+  // An error of a file has the same codes, and its path.
+  const isOfFile = (error as NodeJS.ErrnoException | undefined)?.path !== undefined
+  const message = (isOfFile ? undefined : listenFault(code, address, names)) ?? messageOf(error)
   return failure(code.startsWith('E') ? code : 'ERR_LISTEN', message, error)
 }
 

@@ -8,6 +8,7 @@ import { lookupVerb, systemResolver } from '../../lib/internal/names.ts'
 import { checkNoOtherStore } from '../../lib/internal/tools.ts'
 import type { Peer, ServerConfig } from '../base/config/config.ts'
 import { endpointText } from '../base/net/addresses.ts'
+import type { CertificateFiles } from '../base/net/certificate-files.ts'
 import type { Address } from '../base/net/connection.ts'
 import { findingsOf, isFailure } from '../base/topology/health/findings.ts'
 import { type ClusterView, leaderOf, memberOf, ownOf } from '../base/topology/view.ts'
@@ -22,15 +23,16 @@ import type { AdminServer } from '../http/admin-server.ts'
 import type { ConsoleApi } from '../http/console/api.ts'
 import type { RestApi } from '../http/rest/api.ts'
 import { logWaits } from './archive.ts'
+import { openCertificates } from './certificates.ts'
 import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
-import { consoleUrlOf, listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
+import { consoleUrlOf, listen, listenHttp, openConsole, openRest, type SettingNames, tlsOf } from './listen.ts'
 import { refuseOpenCreation } from './misnamed-secrets.ts'
 import { PlainPaths } from './plain-paths.ts'
 import type { Server, ServerOptions } from './server.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
 import { openUsers } from './users.ts'
-import { type Circumstances, validate } from './validation.ts'
-import { protectDataDirectory, reportDataDirectory, watchCertificates } from './warnings.ts'
+import { type Circumstances, isMember, validate } from './validation.ts'
+import { protectDataDirectory, reportDataDirectory, warnOfExpiries } from './warnings.ts'
 
 /** A server that answers clients. */
 export interface Serving {
@@ -58,6 +60,8 @@ export interface Host
 }
 
 interface ServerComponents {
+  certificates?: CertificateFiles | undefined
+  stopWarning?: (() => void) | undefined
   http?: AdminServer | undefined
   restoredShare?: number
   served?: ServedStore
@@ -83,13 +87,14 @@ export async function runServer(host: Host): Promise<void> {
   const components: ServerComponents = {}
   const waiting = (): string => waitingReason(config.peers, components.served?.store.cluster, components.restoredShare)
   const stopLoggingWaits = logWaiting(waiting, log)
-  const stopWatching = watchCertificates(log)
   let mustRejoin = false
   try {
+    const certificates = await watchCertificates(components, host)
     components.http = await listenHttp(components, withProgress(waiting, components), config, log, names)
     if (host.trustsDirectory !== true) await prepareDirectory(dataDir, host)
     const served = await openServedStore(dataDir, {
       ...host,
+      certificates,
       onRestoring: (share) => (components.restoredShare = share)
     })
     components.served = served
@@ -119,7 +124,7 @@ export async function runServer(host: Host): Promise<void> {
       configFile,
       ...(onShutdown && { onShutdown })
     }
-    const server = await listen(given, config, log, names)
+    const server = await listen({ ...given, tls: tlsOf(config, certificates) }, config, log, names)
     components.server = server
     stopLoggingWaits()
     const stopped = host.onListening(users)
@@ -140,7 +145,6 @@ export async function runServer(host: Host): Promise<void> {
     host.onRejoin()
   } finally {
     stopLoggingWaits()
-    stopWatching()
     await stop(components)
   }
   if (mustRejoin) return runServer(host)
@@ -161,7 +165,22 @@ function checkedConfig({ effective, isEmbedded, log }: Host): ServerConfig {
   return effective.config
 }
 
+async function watchCertificates(
+  components: ServerComponents,
+  { effective, log, prepareMember }: Host
+): Promise<CertificateFiles | undefined> {
+  // The check of a member's certificates loads the code of the cluster.
+  if (effective.config.tls.ca !== undefined && isMember(effective)) await prepareMember?.(effective.config)
+  const hasGrown = (): boolean => (components.served?.store.cluster?.members.length ?? 0) > 1
+  const files = await openCertificates(effective, log, hasGrown)
+  components.certificates = files
+  components.stopWarning = files && warnOfExpiries(files, log)
+  return files
+}
+
 async function stop(components: ServerComponents): Promise<void> {
+  components.certificates?.close()
+  components.stopWarning?.()
   components.stalls?.stop()
   components.plainPaths?.close()
   await Promise.all([components.server?.stop(), components.backups?.close(), components.stopRequests?.()])

@@ -8,6 +8,7 @@ import type { Effective } from '../base/config/load.ts'
 import { storedOptionsOf } from '../base/config/stored-options.ts'
 import { version } from '../base/config/version.ts'
 import { isWildcard } from '../base/net/addresses.ts'
+import type { ServedCertificates } from '../base/net/tls.ts'
 import { type ClusterEvent, ClusterEvents } from '../base/topology/events.ts'
 import type { ClusterView } from '../base/topology/view.ts'
 import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
@@ -42,6 +43,7 @@ export interface ServedStore {
 export interface StoreContext extends ArchiveContext {
   /** The database of the program, in place of the data directory. */
   readonly db?: unknown
+  readonly certificates?: ServedCertificates | undefined
   /** Runs before the code of a member is loaded. */
   readonly prepareMember?: (config: ServerConfig) => Promise<void>
 }
@@ -131,7 +133,7 @@ async function openMember(directory: string, context: StoreContext): Promise<Ser
   await context.prepareMember?.(config)
   const { startNode } = await import('../cluster/member/node.ts')
   const { promise: failed, reject } = rejectable()
-  const options = await nodeOptions(directory, effective, log, reject)
+  const options = await nodeOptions(directory, context, reject)
   const archive = archiveOptionsOf(context)
   const mayBeShard = config.shards.etcd.endpoints.length > 0
   const key = keyOption(config.storage.encryptionKey)
@@ -199,8 +201,7 @@ const snapshotMessages = {
 
 async function nodeOptions(
   directory: string,
-  effective: Effective,
-  log: Log,
+  { effective, log, certificates: files }: StoreContext,
   onFailure: (error: Error) => void
 ): Promise<NodeOptions> {
   const { systemClock } = await import('../base/net/clock.ts')
@@ -222,7 +223,7 @@ async function nodeOptions(
     peers: peers.map(({ host, port }) => ({ addresses: [endpoint(host, port)] })),
     engine: openOptionsOf(storageOptionsOf(effective)),
     clock: systemClock,
-    tls: cert !== undefined && key !== undefined && ca !== undefined ? { cert, key, ca, mode } : undefined,
+    tls: cert !== undefined && key !== undefined && ca !== undefined ? { cert, key, ca, mode, files } : undefined,
     clientTls: cert !== undefined && mode !== 'allow',
     reads: config.cluster.reads.reads === 'lease' ? 'lease' : 'safe',
     insecure: server.insecure,

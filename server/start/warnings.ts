@@ -2,7 +2,8 @@
 import { chmodSync, readdirSync, statSync } from 'node:fs'
 import { takeCipherWarning } from '../../lib/internal/tools.ts'
 import type { Effective } from '../base/config/load.ts'
-import { type CertificateExpiry, CertificateFiles } from '../base/net/certificates.ts'
+import type { CertificateFiles } from '../base/net/certificate-files.ts'
+import type { CertificateExpiry } from '../base/net/certificates.ts'
 import type { Log } from '../core/logging/log.ts'
 
 const dayMs = 86_400_000
@@ -78,12 +79,12 @@ export function expiryWarning({ path, expiresMs }: CertificateExpiry, nowMs: num
 }
 
 /** Warns of each expiring certificate in use once a day, until the returned function is called. */
-export function watchCertificates(log: Log): () => void {
+export function warnOfExpiries(files: CertificateFiles, log: Log): () => void {
   const warnedMs = new Map<string, number>()
   const check = (): void => {
     const nowMs = performance.now()
     for (const [warning, atMs] of warnedMs) if (nowMs - atMs >= dayMs) warnedMs.delete(warning)
-    for (const expiry of CertificateFiles.expiries()) {
+    for (const expiry of files.expiries) {
       const warning = expiryWarning(expiry, Date.now())
       if (warning === undefined || warnedMs.has(warning)) continue
       warnedMs.set(warning, nowMs)
@@ -91,7 +92,8 @@ export function watchCertificates(log: Log): () => void {
     }
   }
   const timer = setInterval(check, 60_000).unref()
-  const stopListening = CertificateFiles.onRead(check)
+  const stopListening = files.onChange(check)
+  check()
   return () => {
     clearInterval(timer)
     stopListening()

@@ -1,8 +1,7 @@
-// CertificateFiles: certificate, private key and CA from files, which are read again when they change. The files are
-// checked together. If new files do not match each other, the previous certificates stay in use, and the error is
-// reported.
-import { type FSWatcher, readFileSync, watch } from 'node:fs'
-import { basename, dirname } from 'node:path'
+// Reads certificate, private key and CA from their files, and checks what needs no handshake.
+import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { messageOf } from '../../../lib/internal/base.ts'
 import { certificatesIn, explicitCurveFault } from './pem.ts'
@@ -14,137 +13,96 @@ export interface CertificatePaths {
   readonly ca?: string | undefined
 }
 
-export interface CertificateEvents {
-  /** Receives the new contents of the files. */
-  readonly onChange: (options: SecureContextOptions) => void
-  /** The files have changed. `fault` says why they cannot be used; undefined if they are in use. */
-  readonly onReload?: ((fault: string | undefined) => void) | undefined
-}
-
 export interface CertificateExpiry {
   readonly use: 'cert' | 'ca'
   readonly path: string
   readonly expiresMs: number
 }
 
-/** The delay between a change and reading the files, because they are written one after the other. */
-const debounceMs = 200
-
-export class CertificateFiles {
-  // A signal and the metrics concern the whole process, in which the ports for clients and members each have an instance.
-  static readonly #open = new Set<CertificateFiles>()
-  static readonly #readListeners = new Set<() => void>()
-
-  /** Reads all files again, for file systems that do not report changes. */
-  static reloadAll(): void {
-    for (const files of CertificateFiles.#open) files.#reload()
-  }
-
-  static expiries(): CertificateExpiry[] {
-    const all = [...CertificateFiles.#open].flatMap((files) => files.#expiries)
-    return [...new Map(all.map((expiry) => [expiry.use, expiry])).values()]
-  }
-
-  /** Calls the listener whenever certificates were read, until the returned function is called. */
-  static onRead(listener: () => void): () => void {
-    CertificateFiles.#readListeners.add(listener)
-    return () => void CertificateFiles.#readListeners.delete(listener)
-  }
-
-  #expiries: readonly CertificateExpiry[] = []
-  readonly #paths: CertificatePaths
-  readonly #events: CertificateEvents
-  readonly #watchers: FSWatcher[] = []
-  #debounceTimer: NodeJS.Timeout | undefined
-  /** The certificates in use. */
-  options: SecureContextOptions
-
-  /** Throws an error with a message for the user if the files cannot be used. */
-  constructor(paths: CertificatePaths, events: CertificateEvents) {
-    this.#paths = paths
-    this.#events = events
-    this.options = readCertificates(paths)
-    this.#watch()
-    CertificateFiles.#open.add(this)
-    this.#noteRead()
-  }
-
-  #noteRead(): void {
-    this.#expiries = expiriesOf(this.#paths, this.options)
-    for (const listener of CertificateFiles.#readListeners) listener()
-  }
-
-  /** Stops watching the files. */
-  close(): void {
-    CertificateFiles.#open.delete(this)
-    clearTimeout(this.#debounceTimer)
-    for (const watcher of this.#watchers) watcher.close()
-  }
-
-  /** Watches the directories, because files, and symbolic links to them, are replaced by renaming. */
-  #watch(): void {
-    const { cert, key, ca } = this.#paths
-    const paths = [cert, key, ...(ca === undefined ? [] : [ca])]
-    for (const directory of new Set(paths.map((path) => dirname(path)))) {
-      const names = new Set(paths.filter((path) => dirname(path) === directory).map((path) => basename(path)))
-      const watcher = watch(directory, { persistent: false }, (_, name) => {
-        // Kubernetes updates a volume by replacing the symbolic link "..data"; the names of the files do not change.
-        if (name === null || names.has(name) || name.startsWith('..')) this.#reloadSoon()
-      })
-      watcher.on('error', (error) => this.#events.onReload?.(`${directory} cannot be watched: ${error.message}.`))
-      this.#watchers.push(watcher)
-    }
-  }
-
-  #reloadSoon(): void {
-    clearTimeout(this.#debounceTimer)
-    this.#debounceTimer = setTimeout(() => this.#reload(), debounceMs).unref()
-  }
-
-  #reload(): void {
-    let fault: string | undefined
-    try {
-      this.options = readCertificates(this.#paths)
-      this.#events.onChange(this.options)
-      this.#noteRead()
-    } catch (error) {
-      fault = `The certificates before stay in force: ${messageOf(error)}`
-    }
-    this.#events.onReload?.(fault)
-  }
+/** A check that certificates fail although they can be loaded. */
+export interface Objection {
+  readonly check: string
+  /** Otherwise it is only a reason to prefer certificates that pass the check. */
+  readonly isCertain: boolean
+  /** The file, the cause and the remedy. Health checks show it without a login, so hosts belong in `detail`. */
+  readonly text: string
+  readonly detail?: string | undefined
 }
 
-/** Reads the files and checks that certificate and private key belong together. */
-export function readCertificates({ cert, key, ca }: CertificatePaths): SecureContextOptions {
-  const options: SecureContextOptions = {
-    cert: readPem('tls.cert', cert),
-    key: readPem('tls.key', key),
-    ...(ca === undefined ? {} : { ca: readPem('tls.ca', ca) }),
-    minVersion: 'TLSv1.2'
+export const sentenceOf = ({ text, detail }: Pick<Objection, 'text' | 'detail'>): string =>
+  detail === undefined ? text : `${text} At present, ${detail}.`
+
+type Contents = Partial<Record<keyof CertificatePaths, Buffer>>
+
+const filesOf = (paths: CertificatePaths): (readonly [keyof CertificatePaths, string])[] =>
+  (['cert', 'key', 'ca'] as const).flatMap((name) => (paths[name] === undefined ? [] : [[name, paths[name]] as const]))
+
+const unreadable = (name: string, cause: unknown): Error =>
+  new Error(`tls.${name} cannot be read: ${messageOf(cause)}.`, { cause })
+
+/** Reads the files and checks that certificate and private key belong together. Errors have a message for the user. */
+export function readCertificates(paths: CertificatePaths): SecureContextOptions {
+  const contents: Contents = {}
+  for (const [name, path] of filesOf(paths)) {
+    try {
+      contents[name] = readFileSync(path)
+    } catch (error) {
+      throw unreadable(name, error)
+    }
   }
+  return checked(paths, contents)
+}
+
+/** @see readCertificates */
+export async function readCertificatesAsync(paths: CertificatePaths): Promise<SecureContextOptions> {
+  const contents: Contents = {}
+  for (const [name, path] of filesOf(paths))
+    contents[name] = await readFile(path).catch((error: unknown) => Promise.reject(unreadable(name, error)))
+  return checked(paths, contents)
+}
+
+function checked(paths: CertificatePaths, contents: Contents): SecureContextOptions {
+  for (const [name, path] of filesOf(paths)) {
+    const fault = explicitCurveFault(path, contents[name] as Buffer)
+    if (fault !== undefined) throw new Error(`tls.${name}: ${fault}`)
+  }
+  const options: SecureContextOptions = { ...contents, minVersion: 'TLSv1.2' }
   try {
     createSecureContext(options)
+    // OpenSSL keeps a key of another type for a further certificate, and then fails each handshake.
+    if (!new X509Certificate(contents.cert as Buffer).checkPrivateKey(createPrivateKey(contents.key as Buffer)))
+      throw new Error('key type mismatch')
   } catch (error) {
     const reason = messageOf(error)
-    throw new Error(`${cert} and ${key} are no certificate and its private key, both as PEM (${reason}).`)
+    throw new Error(`${paths.cert} and ${paths.key} are no certificate and its private key, both as PEM (${reason}).`)
   }
   return options
 }
 
-function readPem(name: string, path: string): Buffer {
-  let pem: Buffer
-  try {
-    pem = readFileSync(path)
-  } catch (error) {
-    throw new Error(`${name} cannot be read: ${messageOf(error)}.`)
+/** What every client or member would object to, whichever CAs it trusts. */
+export function objectionsOfAll(
+  paths: CertificatePaths,
+  { cert, ca }: SecureContextOptions,
+  nowMs: number
+): Objection[] {
+  const { validFrom, validTo } = new X509Certificate(cert as Buffer)
+  const from = new Date(validFrom)
+  const to = new Date(validTo)
+  const texts = {
+    dates:
+      nowMs < from.getTime()
+        ? `${paths.cert} is not valid before ${from.toISOString()}. Wait until then, or check the clock.`
+        : nowMs > to.getTime() && `${paths.cert} expired at ${to.toISOString()}. Renew it.`,
+    authorities:
+      ca !== undefined &&
+      !/-END [A-Z\d ]*CERTIFICATE-/.test(String(ca)) &&
+      `${paths.ca} has no certificate of a CA in PEM format.`
   }
-  const fault = explicitCurveFault(path, pem)
-  if (fault !== undefined) throw new Error(`${name}: ${fault}`)
-  return pem
+  return Object.entries(texts).flatMap(([check, text]) => (text === false ? [] : { check, isCertain: true, text }))
 }
 
 /** A chain ends with its first certificate that expires. A file of CAs, which may keep old ones, ends with its last. */
-function expiriesOf(paths: CertificatePaths, contents: SecureContextOptions): CertificateExpiry[] {
+export function expiriesOf(paths: CertificatePaths, contents: SecureContextOptions): CertificateExpiry[] {
   return (['cert', 'ca'] as const).flatMap((use) => {
     const path = paths[use]
     const times = certificatesIn(contents[use]).map(({ validTo }) => Date.parse(validTo))

@@ -2,12 +2,11 @@
 //
 // 1. A connection whose first byte does not begin a TLS handshake (0x16) is closed before more of it is read, unless
 //    there is `onPlain`.
-// 2. Certificate files are read again when they change. If the new files do not match each other, the previous
-//    certificates stay in use, and the error is reported.
-// 3. A connection keeps the certificate with which it began.
+// 2. A connection keeps the certificate with which it began.
 import type { Socket } from 'node:net'
 import { createServer, type SecureContextOptions, type TLSSocket, type Server as TlsServer } from 'node:tls'
-import { CertificateFiles, type CertificatePaths } from './certificates.ts'
+import type { CertificateFiles } from './certificate-files.ts'
+import { type CertificatePaths, readCertificates } from './certificates.ts'
 
 /**
  * The steps in which a running cluster turns TLS on. `allow` and `prefer` also accept connections without TLS, and with
@@ -15,13 +14,15 @@ import { CertificateFiles, type CertificatePaths } from './certificates.ts'
  */
 export type TlsMode = 'allow' | 'prefer' | 'require'
 
+export type ServedCertificates = Pick<CertificateFiles, 'current' | 'fault' | 'onChange'>
+
 export interface TlsOptions extends CertificatePaths {
   /** Default: `require`. */
   readonly mode?: TlsMode | undefined
   /** Clients have to present a certificate. */
   readonly clientAuth?: boolean
-  /** The files have changed. `fault` says why they cannot be used; undefined if they are in use. */
-  readonly onReload?: ((fault: string | undefined) => void) | undefined
+  /** Supplies the contents of the files, and their renewals. Without it, they are read once. */
+  readonly files?: ServedCertificates | undefined
 }
 
 export interface TlsAcceptorOptions {
@@ -44,7 +45,8 @@ export class TlsAcceptor {
   readonly #handshakeMs: number
   readonly #onPlain: (socket: Socket) => void
   readonly #tls: TlsServer
-  readonly #files: CertificateFiles
+  readonly #stopRenewing: (() => void) | undefined
+  #certificates: SecureContextOptions
   /**
    * The connections in their handshake, by the client's address, which the TCP socket and its TLS socket have in
    * common.
@@ -57,16 +59,17 @@ export class TlsAcceptor {
     this.#onPlain = onPlain ?? ((socket) => socket.destroy())
     this.#handshakeMs = handshakeMs
     if (options.clientAuth === true && options.ca === undefined) throw new Error(missingCaFault)
-    this.#files = new CertificateFiles(options, {
-      onChange: (context) => this.#tls.setSecureContext(context),
-      onReload: options.onReload
-    })
+    this.#certificates = options.files?.current ?? readCertificates(options)
     this.#tls = createServer({
-      ...this.#files.options,
+      ...this.#certificates,
       requestCert: options.clientAuth === true || asksForCertificate,
       rejectUnauthorized: options.clientAuth === true,
       handshakeTimeout: handshakeMs,
       allowHalfOpen: true
+    })
+    this.#stopRenewing = options.files?.onChange((certificates) => {
+      this.#certificates = certificates
+      this.#tls.setSecureContext(certificates)
     })
     this.#tls.on('secureConnection', (socket) => {
       this.#waiting.delete(peerOf(socket))
@@ -79,9 +82,9 @@ export class TlsAcceptor {
     })
   }
 
-  /** The certificates in use. A reload replaces the object. */
+  /** The certificates in use. A renewal replaces the object. */
   get certificates(): SecureContextOptions {
-    return this.#files.options
+    return this.#certificates
   }
 
   get waiting(): number {
@@ -116,9 +119,9 @@ export class TlsAcceptor {
     socket.once('end', destroy)
   }
 
-  /** Stops watching the files and closes all connections that are still in their handshake. */
+  /** Closes all connections that are still in their handshake. */
   close(): void {
-    this.#files.close()
+    this.#stopRenewing?.()
     for (const socket of this.#waiting.values()) socket.destroy()
   }
 }

@@ -18,13 +18,16 @@ export interface Condition {
   /** The ids of the members to which it has no connection. */
   readonly unreachable: readonly string[]
   readonly lookups: readonly TroubledLookup[]
+  /** What is wrong with its certificates. */
+  readonly certificate?: string | undefined
 }
 
 const listIn = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
 
-export const conditionIn = ({ trouble, unreachable, lookups }: Fields): Condition => ({
+export const conditionIn = ({ trouble, unreachable, lookups, certificate }: Fields): Condition => ({
   // A later version may know further troubles.
   trouble: trouble === undefined ? undefined : (troubles.find((known) => known === trouble) ?? 'stale'),
+  certificate: typeof certificate === 'string' ? certificate : undefined,
   unreachable: listIn(unreachable).filter((id) => typeof id === 'string'),
   lookups: listIn(lookups)
     .map(fieldsOf)

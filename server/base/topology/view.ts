@@ -141,6 +141,8 @@ export interface ClusterView {
   readonly peers: readonly PeerProgress[]
   /** The damage of a table for which this member waits for tables of the leader. Missing if there is none. */
   readonly damage?: string | undefined
+  /** What is wrong with the certificates of this member. Missing without TLS between the members. */
+  readonly certificateFault?: (() => string | undefined) | undefined
   /** How often this member has replaced its tables because of damage. */
   readonly repairs?: number
   /**

@@ -1,6 +1,6 @@
 // `varve doctor [dir]`: checks the machine and a data directory for problems. It writes nothing except one temporary
 // file, which measures the speed of the disk. `varve doctor <url>` checks a server of Redis before a move to varve,
-// or a bucket. With the configuration of a server, it checks its data directory, its copies, its cluster, its shards and its etcd.
+// or a bucket. With the configuration of a server, it checks its data directory, its certificates, its copies, its cluster, its shards and its etcd.
 import { existsSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { Command, InvalidArgumentError, Option } from 'commander'
@@ -39,7 +39,7 @@ export function doctorCommand(): Command {
     )
     .argument(
       '[dir|url|bucket]',
-      'data directory, s3://bucket/prefix, or redis[s]://[user@]host[:port] with VARVE_SOURCE_PASSWORD; with only --file, the directory, cluster, shards and etcd of that server, and the encryption of its copies',
+      'data directory, s3://bucket/prefix, or redis[s]://[user@]host[:port] with VARVE_SOURCE_PASSWORD; with only --file, the directory, certificates, cluster, shards and etcd of that server, and the encryption of its copies',
       './data'
     )
     .option('--json', 'print the result as one line of JSON')
@@ -106,11 +106,17 @@ async function checkDirectory(dir: string, flags: DoctorFlags, file?: string, is
 }
 
 async function checkConfigured(file: string, flags: DoctorFlags): Promise<Result> {
-  const { config } = await effectiveConfig(file, { opensSecrets: true, secretsOf: 'shards' })
+  const effective = await effectiveConfig(file, { opensSecrets: true, secretsOf: 'shards' })
+  const { config } = effective
+  const { tlsFindings } = await import('./certificates.ts')
   const { etcdFindings } = await import('./etcd.ts')
   const { configuredCopyFindings } = await import('./copies.ts')
   const result = await checkDirectory(config.storage.dataDir, flags, file, config.shards.etcd.endpoints.length > 0)
-  const others = [await configuredCopyFindings(file, config), await etcdFindings(config.shards.etcd)]
+  const others = [
+    await tlsFindings(effective),
+    await configuredCopyFindings(file, config),
+    await etcdFindings(config.shards.etcd)
+  ]
   if (config.archive.url !== undefined) others.push(await conflictFindings(file))
   return { ...result, findings: [...result.findings, ...others.flat()] }
 }

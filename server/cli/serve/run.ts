@@ -6,7 +6,7 @@ import type { KeyName } from '../../base/config/keys.ts'
 import type { Effective } from '../../base/config/load.ts'
 import { version } from '../../base/config/version.ts'
 import { endpointText, isWildcard } from '../../base/net/addresses.ts'
-import { CertificateFiles } from '../../base/net/certificates.ts'
+import { CertificateFiles } from '../../base/net/certificate-files.ts'
 import type { Address } from '../../base/net/connection.ts'
 import type { Users } from '../../core/auth/users.ts'
 import type { Log, OpenLog } from '../../core/logging/log.ts'
@@ -190,7 +190,7 @@ function reloadAtHangup(reloading: Reloading): void {
 }
 
 async function reload({ effective, load, opened: { log, setLevel }, users }: Reloading): Promise<void> {
-  CertificateFiles.reloadAll()
+  await CertificateFiles.reloadAll()
   const loaded = await load(effective)
   setLevel(loaded.config.logging.level)
   warnOfFixedKeys(effective, loaded, log)

@@ -23,6 +23,7 @@ import type { ShardChannel } from '../transport/shards/shard-channel.ts'
 import { Transport } from '../transport/transport.ts'
 import type { Notice } from '../transport/wiring.ts'
 import type { Plan } from './bootstrap/bootstrap.ts'
+import { CertificateProbes } from './certificate-probes.ts'
 import { entryPayloads } from './log/payloads.ts'
 import { ClusterMember } from './member.ts'
 import { readAcknowledgements, readTermHistory } from './membership/acknowledgement-file.ts'
@@ -142,6 +143,7 @@ class NodeParts {
   #view: MemberView | undefined
   #member: Member | undefined
   #services: PeerServices | undefined
+  #probes: CertificateProbes | undefined
   #timer: NodeJS.Timeout | undefined
 
   constructor(options: NodeOptions, arrival: Arrival) {
@@ -277,6 +279,7 @@ class NodeParts {
     view.verification = services.verifier
     view.snapshotCounts = services.snapshotCounts
     view.membership = store.participation?.changes
+    view.certificateFault = this.#probeCertificates(transport)
     store.cluster = view
     this.#introductions = this.#introductionsOf(store, contacts, transport, clusterId)
     contacts.start()
@@ -298,6 +301,7 @@ class NodeParts {
     await this.handOver()
     this.join.stop()
     this.#services?.close()
+    this.#probes?.close()
     try {
       await (this.#store ?? this.#member)?.close()
     } finally {
@@ -305,6 +309,14 @@ class NodeParts {
       await Promise.all([this.#contacts?.close(), this.#transport?.close()])
       await this.#metadata.idle()
     }
+  }
+
+  #probeCertificates(transport: Transport): MemberView['certificateFault'] {
+    const { tls, clock } = this.#options
+    if (tls?.files === undefined) return undefined
+    const others = (): MemberInfo[] => this.#members.filter(({ id }) => id !== this.#id)
+    this.#probes = new CertificateProbes({ files: tls.files, transport, clock, others })
+    return () => this.#probes?.fault
   }
 
   #damageChanged(damage: Error | undefined, isReplaced: boolean): void {

@@ -3,8 +3,7 @@
 // 1. Both sides show a certificate that is signed by `ca` and issued for the member: for its name, or for the host of
 //    one of its known addresses.
 // 2. Without TLS, the transport listens and dials only on loopback, unless `insecure` is set.
-// 3. Changed certificate files apply to new connections. Invalid ones are ignored, and the previous certificate stays
-//    in use.
+// 3. Renewed certificates apply to new connections.
 // 4. The TLS handshake completes whatever the certificates are, so that the side that rejects one can tell the other
 //    side why. No frame of a connection with a `handshakeFault` is handled.
 // 5. In the modes `allow` and `prefer`, connections without TLS are accepted too, and rule 2 applies.

@@ -3,7 +3,7 @@
 import { constants } from 'node:os'
 import type { Database, Stats } from '../../../lib/index.ts'
 import { diskSpaceAt } from '../../base/files/free-bytes.ts'
-import { CertificateFiles } from '../../base/net/certificates.ts'
+import type { CertificateFiles } from '../../base/net/certificate-files.ts'
 import type { ClusterEvents } from '../../base/topology/events.ts'
 import { type ClusterView, leaderOf } from '../../base/topology/view.ts'
 import type { BackupStatus, PlainPlaces } from '../../core/backup/backups.ts'
@@ -31,6 +31,7 @@ export interface MetricSources {
   readonly waiting?: () => string
   readonly backups?: BackupStatus | undefined
   readonly plainPaths?: (() => PlainPlaces) | undefined
+  readonly certificates?: Pick<CertificateFiles, 'expiries' | 'fault'> | undefined
   readonly process: ProcessMetrics
   readonly nodeId: number
   readonly version: string
@@ -38,7 +39,7 @@ export interface MetricSources {
 
 /** The metric families in a fixed order. */
 export async function exposeAll(sources: MetricSources): Promise<string> {
-  const { server, database, view, shard, events, stalls, backups, process, nodeId, version } = sources
+  const { server, database, view, shard, events, stalls, backups, certificates, process, nodeId, version } = sources
   const to = new Exposition(shard === undefined ? {} : { shard })
   to.gauge('varve_build_info', 'Always 1; its labels say what runs.', [
     { labels: { version, node: nodeId, nodejs: globalThis.process.version }, value: 1 }
@@ -62,7 +63,7 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
   if (shards !== undefined) exposeShards(to, shards, server?.statistics?.errors.get('MOVED') ?? 0)
   if (backups !== undefined) exposeBackups(to, backups)
   if (stats?.archive !== undefined) exposeArchive(to, stats.archive)
-  exposeCertificates(to, CertificateFiles.expiries())
+  if (certificates !== undefined) exposeCertificates(to, certificates.expiries, certificateFaultOf(sources))
   await process.expose(to)
   return to.text
 }
@@ -111,9 +112,21 @@ export function checksOf({
   }
 }
 
+const certificateFaultOf = ({ view, certificates }: Pick<MetricSources, 'view' | 'certificates'>): string | undefined =>
+  view?.certificateFault?.() ?? certificates?.fault
+
 /** What is wrong with a server that is ready all the same. A member is not ready while a table is damaged. */
-export const warningsOf = ({ database, view }: Pick<MetricSources, 'database' | 'view'>): Checks =>
-  view === undefined && database?.stats().damage !== undefined ? { tables: damagedAlone } : {}
+export function warningsOf({
+  database,
+  view,
+  certificates
+}: Pick<MetricSources, 'database' | 'view' | 'certificates'>): Checks {
+  const certificate = certificateFaultOf({ view, certificates })
+  return {
+    ...(view === undefined && database?.stats().damage !== undefined ? { tables: damagedAlone } : {}),
+    ...(certificate === undefined ? {} : { certificate })
+  }
+}
 
 /**
  * A server with a full disk answers reads and deletes, so it should keep its clients unless other members can take their

@@ -52,7 +52,16 @@ export function exposeArchive(to: Exposition, archive: ArchiveStats): void {
   )
 }
 
-export function exposeCertificates(to: Exposition, expiries: readonly CertificateExpiry[]): void {
+export function exposeCertificates(
+  to: Exposition,
+  expiries: readonly CertificateExpiry[],
+  fault: string | undefined
+): void {
   const samples = expiries.map(({ use, expiresMs }) => ({ labels: { certificate: use }, value: expiresMs / 1000 }))
   to.gauge('varve_certificate_expiry_timestamp_seconds', 'When a certificate in use expires.', samples)
+  to.gauge(
+    'varve_certificate_fault',
+    'Whether the certificate files are refused, or TLS handshakes fail with them.',
+    fault === undefined ? 0 : 1
+  )
 }

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { createServer } from 'node:tls'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
-import { CertificateFiles } from '../../../server/base/net/certificates.ts'
+import { readCertificates } from '../../../server/base/net/certificates.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { expiredPair } from '../../server/support/certificates.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -107,7 +107,7 @@ describe.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the c
     const message = /ca(-key)?\.pem has a key with explicit curve parameters.*varve certs/
     const good = { cert: at('good/cert.pem'), key: at('good/key.pem'), ca: at('good/ca.pem') }
     for (const bad of [{ ca: at('ca.pem') }, { cert: at('ca.pem'), key: at('ca-key.pem') }]) {
-      expect(() => new CertificateFiles({ ...good, ...bad }, { onChange() {} }).close()).toThrow(message)
+      expect(() => readCertificates({ ...good, ...bad })).toThrow(message)
     }
     const refused = { code: 2, stderr: expect.stringMatching(message) }
     expect(await certs('localhost')).toMatchObject(refused)

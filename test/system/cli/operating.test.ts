@@ -1,10 +1,9 @@
 // Tests `varve serve` as operators meet it: file modes, warnings, SIGHUP, probes during the start, and a restored cluster.
 
-import { chmodSync, copyFileSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
-import { CertificateFiles } from '../../../server/base/net/certificates.ts'
 import { expiryWarning } from '../../../server/start/warnings.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
@@ -87,21 +86,6 @@ describe.runIf(skipUnless('openssl', hasOpenssl, 'openssl makes the certificates
       await logged('the configuration was read again')
       expect([await logsIn('second'), await logsIn('first')]).toEqual([true, false])
       expect(server.output).toContain('the change of server.threads takes effect at the next start')
-    })
-
-    test('certificates are read again without an event of the file system', () => {
-      const read: unknown[] = []
-      const files = new CertificateFiles(
-        { cert: at('client.pem'), key: at('client-key.pem') },
-        {
-          onChange: ({ cert }) => read.push(cert)
-        }
-      )
-      const before = files.options.cert
-      for (const end of ['.pem', '-key.pem']) copyFileSync(at(`second${end}`), at(`client${end}`))
-      CertificateFiles.reloadAll()
-      files.close()
-      expect(read.map((cert) => String(cert) === String(before))).toEqual([false])
     })
   }
 )

@@ -80,14 +80,22 @@ test('a running cluster turns TLS on and replaces its CA', async () => {
     expect((await varve(node, 'ping', '--ca', at('old/ca.pem'))).stderr).toContain('not signed by a trusted CA')
   }
 
-  // A member that still has a certificate of the old CA is refused, and the logs of both sides say why.
+  // A member keeps its certificate if it is given one of the old CA, and every member tells.
   const [first, , third] = cluster.nodes as [Node, Node, Node]
-  await reloaded(third, () => {
-    for (const name of ['cert.pem', 'key.pem']) install(third.id, name, `old/${name}`)
-  })
+  const status = async () => (await varve(first, 'cluster', 'status', '--ca', at('new/ca.pem'))).stdout
+  for (const name of ['cert.pem', 'key.pem']) install(third.id, name, `old/${name}`)
+  await expect
+    .poll(status)
+    .toMatch(/Member 3 has a problem.*3-cert\.pem: the certificate is not signed by a trusted CA/)
   expect(await cluster.end(first, 'SIGTERM')).toBe(0)
-  // If the third member leads, the first one never learns of a leader, and so never serves.
-  cluster.restart(first).catch(() => {})
-  for (const node of [first, third])
-    while (!/TLS handshake failed.*not signed by a trusted CA/.test(node.said)) await sleep(20)
+  await cluster.restart(first)
+  await allServe(cluster, '--ca', at('new/ca.pem'))
+
+  // With the old CA its files fit together, so only a new connection shows the fault.
+  await reloaded(third, () => install(third.id, 'ca.pem', 'old/ca.pem'))
+  await expect
+    .poll(status)
+    .toMatch(/Member 3 has a problem.*New connections to member 1 fail.*not signed by a trusted CA/)
+  for (const name of ['ca.pem', 'cert.pem', 'key.pem']) install(third.id, name, `new/${name}`)
+  await expect.poll(status).toContain('healthy: ')
 })

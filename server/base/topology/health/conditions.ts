@@ -67,6 +67,7 @@ export class Conditions {
     const { peers } = this.#view
     return {
       trouble: this.#ownTrouble(),
+      certificate: this.#view.certificateFault?.(),
       unreachable: peers.filter(({ isConnected }) => !isConnected).map(({ id }) => id),
       lookups: peers.flatMap(({ id, lookup }) =>
         lookup === undefined ? [] : { id, isSlow: lookup.state === 'slow', ms: Math.round(lookup.ms) }

@@ -25,6 +25,7 @@ export type FindingKind =
   | 'slow-lookup'
   | 'failed-lookup'
   | 'cut'
+  | 'certificate'
   | 'drained'
   | 'unchecked'
 
@@ -164,6 +165,9 @@ export function findingsOf(observations: Observations, member: ClusterMember): M
     ...lookupFindings(observations, member),
     ...cutFindings(observations, member)
   ]
+  const certificate = observations.conditionOf(id)?.certificate
+  if (certificate !== undefined)
+    found.push(['certificate', `Member ${name} has a problem with its certificates. ${certificate}`])
   const disk = view.diskOf?.(id)
   if (disk?.isSlow === true && !found.some(([kind]) => kind === 'stalled' || kind === 'offline')) {
     const remedy = 'Check the device and its I/O limits.'

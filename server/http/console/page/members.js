@@ -25,6 +25,7 @@ const stateTexts = {
   'slow-lookup': 'slow name lookup',
   'failed-lookup': 'name lookup fails',
   cut: 'lacks a connection',
+  certificate: 'certificate problem',
   drained: 'drained',
   unchecked: 'not checked'
 }

@@ -5,6 +5,7 @@ import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { CertificateFiles } from '../../../../server/base/net/certificate-files.ts'
 import type { TlsOptions } from '../../../../server/base/net/tls.ts'
 import type { Server } from '../../../../server/start/server.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -107,26 +108,19 @@ describe.runIf(
     const files = { cert: join(path, 'cert.pem'), key: join(path, 'key.pem') }
     copyFileSync(certificates.first.cert, files.cert)
     copyFileSync(certificates.first.key, files.key)
-    const reloads: (string | undefined)[] = []
-    let wake = () => {}
-    const onReload = (fault: string | undefined) => {
-      reloads.push(fault)
-      wake()
-    }
-    const reloaded = async (count: number) => {
-      while (reloads.length < count) await new Promise<void>((resolve) => (wake = resolve))
-    }
-    const server = await served({ tls: { ...files, onReload } })
+    const watched = await CertificateFiles.open({ paths: files, objectionsTo: async () => [], onFault() {} })
+    atEnd(() => watched.close())
+    const server = await served({ tls: { ...files, files: watched } })
     const nameNow = async () => (await secure(server)).getPeerCertificate().subject.CN
     expect(await nameNow()).toBe('first')
     const before = await secure(server)
     writeFileSync(files.cert, 'no certificate')
-    await reloaded(1)
-    expect(reloads[0]).toMatch(/The certificates before stay in force: .*cert\.pem and .*key\.pem are no certificate/)
+    await watched.reload()
+    expect(watched.fault).toMatch(/cert\.pem and .*key\.pem are no certificate.*previous certificates stay in use/)
     expect(await nameNow()).toBe('first')
     copyFileSync(certificates.second.key, files.key)
     copyFileSync(certificates.second.cert, files.cert)
-    while (reloads.at(-1) !== undefined) await reloaded(reloads.length + 1)
+    await watched.reload()
     expect(await nameNow()).toBe('second')
     before.write('PING\nQUIT\n')
     expect(await allOf(before)).toBe('+PONG\n+OK\n')

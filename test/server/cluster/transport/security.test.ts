@@ -3,6 +3,7 @@ import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { CertificateFiles } from '../../../../server/base/net/certificate-files.ts'
 import type { TransportTls } from '../../../../server/cluster/transport/security.ts'
 import { scratch } from '../../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../../support/skip.ts'
@@ -120,22 +121,22 @@ describe.runIf(
       copyFileSync(pair.cert, files.cert)
     }
     put(certificates.client)
-    const reloads: (string | undefined)[] = []
-    const one = await transportOf(1, 'first', {
-      tls: tlsOf(files, { onReload: (fault) => void reloads.push(fault) }),
-      listen: elsewhere
-    })
+    const paths = tlsOf(files)
+    const watched = await CertificateFiles.open({ paths, objectionsTo: async () => [], onFault() {} })
+    atEnd(() => watched.close())
+    const one = await transportOf(1, 'first', { tls: { ...paths, files: watched }, listen: elsewhere })
     const two = await secure(2, 'second', certificates.second)
     const members = [one.member, two.member]
     one.transport.become(identityOf(one.member), members)
     two.transport.become(identityOf(two.member), members)
     await two.seen.until(() => two.seen.notices.some(({ kind }) => kind === 'tls'))
     writeFileSync(files.cert, 'no certificate')
-    await one.seen.until(() => reloads.length > 0)
-    expect(reloads[0]).toMatch(/The certificates before stay in force/)
+    await watched.reload()
+    expect(watched.fault).toMatch(/previous certificates stay in use/)
     put(certificates.first)
+    await watched.reload()
     await one.seen.until(() => isConnected(one.transport, 1) && isConnected(two.transport, 1))
-    expect(reloads.at(-1)).toBeUndefined()
+    expect(watched.fault).toBeUndefined()
   })
 
   test('unusable certificate files are reported', async () => {
