@@ -30,7 +30,7 @@ export interface Objection {
 }
 
 export const sentenceOf = ({ text, detail }: Pick<Objection, 'text' | 'detail'>): string =>
-  detail === undefined ? text : `${text} At present, ${detail}.`
+  detail === undefined ? text : `${text} In that file, ${detail}.`
 
 type Contents = Partial<Record<keyof CertificatePaths, Buffer>>
 

@@ -1,6 +1,7 @@
 // Checks the certificates of a member as the other members will: by a handshake with itself in memory, through the
 // same code as their connections. It assumes that they trust the same CAs.
 import type { Socket, TcpNetConnectOpts } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import type { SecureContextOptions, TLSSocket } from 'node:tls'
 import type { CertificatePaths, Objection } from '../../base/net/certificates.ts'
 import { MemorySocket } from '../../base/net/memory-socket.ts'
@@ -24,6 +25,7 @@ export async function objectionsOfMembers(certificates: SecureContextOptions, tr
   const { client, server } = MemorySocket.pair()
   try {
     const sides = await shakeHands(security, client, server)
+    await setImmediate()
     const failed = sides.find((socket) => security.handshakeFault(socket, 'listening') !== undefined)
     const cause = failed && `the certificate ${certificateCause(String(failed.authorizationError), 'tls.ca')}`
     return objectionsOf(trial, cause, (names) => security.certificateFault(sides[0], names))
@@ -55,23 +57,21 @@ function objectionsOf(
   ]
 }
 
-/** Resolves with the accepted and the dialling socket. */
-function shakeHands(security: Security, client: MemorySocket, server: MemorySocket): Promise<[TLSSocket, TLSSocket]> {
-  return new Promise((resolve, reject) => {
-    const sides: Socket[] = []
-    const onSecure = (side: 0 | 1, socket: Socket): void => {
-      sides[side] = socket.on('error', reject)
-      if (sides[0] && sides[1]) resolve(sides as [TLSSocket, TLSSocket])
-    }
-    security
-      .createServer(
-        (socket) => onSecure(0, socket),
-        (_, fault) => reject(fault)
-      )
-      .emit('connection', server)
-    const dialling: Socket = security.connect({ socket: client } as unknown as TcpNetConnectOpts, () =>
-      onSecure(1, dialling)
-    )
-    dialling.on('error', reject).once('close', () => reject(new Error('the handshake was cut short')))
+/** Resolves with the accepted and the dialling socket. Each side takes milliseconds to load the keys, so each has its turn. */
+async function shakeHands(
+  security: Security,
+  client: MemorySocket,
+  server: MemorySocket
+): Promise<[TLSSocket, TLSSocket]> {
+  await setImmediate()
+  const accepted = new Promise<Socket>((resolve, reject) => {
+    const onSocket = (socket: Socket): void => resolve(socket.on('error', reject))
+    security.createServer(onSocket, (_, fault) => reject(fault)).emit('connection', server)
   })
+  const dial = (): Promise<Socket> =>
+    new Promise((resolve, reject) => {
+      const socket: Socket = security.connect({ socket: client } as unknown as TcpNetConnectOpts, () => resolve(socket))
+      socket.on('error', reject).once('close', () => reject(new Error('the handshake was cut short')))
+    })
+  return Promise.all([accepted, setImmediate().then(dial)]) as Promise<[TLSSocket, TLSSocket]>
 }

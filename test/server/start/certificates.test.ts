@@ -213,7 +213,7 @@ describe.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the c
   })
 })
 
-describe.runIf(skipUnless('posix', process.platform !== 'win32', 'it needs symbolic links and file modes'))(
+describe.runIf(skipUnless('symbolic links', process.platform !== 'win32', 'Windows needs special rights for them'))(
   'a renewal is found',
   () => {
     /** Returns the paths of links to the files in `target`. */
