@@ -63,7 +63,7 @@ export async function exposeAll(sources: MetricSources): Promise<string> {
   if (shards !== undefined) exposeShards(to, shards, server?.statistics?.errors.get('MOVED') ?? 0)
   if (backups !== undefined) exposeBackups(to, backups)
   if (stats?.archive !== undefined) exposeArchive(to, stats.archive)
-  if (certificates !== undefined) exposeCertificates(to, certificates.expiries, certificateFaultOf(sources))
+  exposeCertificates(to, certificates?.expiries ?? [], certificateFaultOf(sources))
   await process.expose(to)
   return to.text
 }
