@@ -114,11 +114,19 @@ test.each([
   for (const n of [1, 2, 3]) expect(await site.get(n, 'mine')).toBe('1')
 })
 
-test('used tokens do not hinder the restore of an archive', async () => {
+test.each([2, 3])('%i used tokens do not hinder the restore of an archive', async (count) => {
   const site = await Site.empty()
-  const start = (n: number) => site.start(n, { seed: () => putDatabase(site, n), ...(n < 3 && { joinToken: 'used' }) })
+  const start = (n: number) =>
+    site.start(n, { seed: () => putDatabase(site, n), ...(n <= count && { joinToken: 'used' }) })
   await Promise.all([1, 2, 3].map(start))
   for (const n of [1, 2, 3]) expect(await site.get(n, 'mine')).toBe('1')
+})
+
+test('nodes that all have a token begin no empty cluster if the archive is empty', async () => {
+  const site = await Site.empty()
+  const starts = [1, 2, 3].map((n) => site.start(n, { seed: async () => {}, joinToken: 'used' }))
+  await expect(Promise.race(starts)).rejects.toThrow('remove cluster.join_token')
+  expect(site.nodes.size).toBe(0)
 })
 
 test.each([1, 3])('node %i begins no empty cluster if it has a token', async (withToken) => {

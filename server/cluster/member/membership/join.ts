@@ -2,7 +2,8 @@
 // unless it has been a member before, or finds that a peer belongs to a cluster already. Then it asks to join.
 //
 // A join token may be new, or left over in the configuration of a cluster that is being restored. So an empty node with
-// a token asks to join, until a peer that founds a cluster turns to it. No node with a token founds one without data.
+// a token asks to join, until a peer that founds a cluster turns to it, or it can restore an archive for peers that all
+// belong to no cluster. No node with a token founds one without data.
 
 import { randomUUID } from 'node:crypto'
 import { type Clock, newestClusterVersion, sleep } from '../../../../lib/internal/base.ts'
@@ -12,7 +13,7 @@ import { freeBytesAt } from '../../../base/files/free-bytes.ts'
 import { emptyMembership } from '../../raft/membership.ts'
 import { none } from '../../raft/types.ts'
 import type { OnStatement } from '../../transport/exchange.ts'
-import { badBytes } from '../../transport/fault.ts'
+import { badBytes, type TransportFault } from '../../transport/fault.ts'
 import type { ExpectedPeer, MemberInfo } from '../../transport/identity.ts'
 import type { Transport } from '../../transport/transport.ts'
 import type { Plan } from '../bootstrap/bootstrap.ts'
@@ -71,6 +72,7 @@ export class Join {
   readonly #arrival: Arrival
   readonly #bootstrapping: Bootstrapping | undefined
   readonly #addresses: Set<string>
+  readonly #name: string
   /** The node takes part in a bootstrap only once a peer has asked it to. */
   #awaitsFounder: boolean
   #isAskedToFound = false
@@ -82,6 +84,7 @@ export class Join {
     const { bootstrap: record, known } = metadata.state
     this.#options = options
     this.#arrival = arrival
+    this.#name = self.name
     this.#addresses = new Set(peers.flatMap(({ addresses }) => addresses))
     // Its `peers` may be outdated, and an intact member has just heard from these members.
     for (const { id, addresses } of (arrival.isIntact === true && known?.roster.members) || []) {
@@ -216,7 +219,7 @@ export class Join {
       )
       joins ??= answers[0]?.peer.clusterId
       const mayFound = joins === undefined && this.#awaitsFounder && this.#bootstrapping !== undefined
-      if (mayFound && this.#isAskedToFound) return undefined
+      if (mayFound && (this.#isAskedToFound || this.#isFirstToSeed(all))) return undefined
       let isFault = all.length === 0
       let reason = all.flatMap((one) =>
         'peer' in one || !['REFUSED', 'IDENTITY', 'INSECURE', 'TLS'].includes(one.code) ? [] : one.message
@@ -245,6 +248,13 @@ export class Join {
       reason ??= `Waiting for a leader among ${[...this.#addresses].join(', ')} to admit this node.${advice}`
       this.#wait(reason, isFault)
     }
+  }
+
+  /** Whether every peer has answered that it has no cluster, and this node would plan one and supply its data. */
+  #isFirstToSeed(answers: readonly (Answered | TransportFault)[]): boolean {
+    const { seed, peers } = this.#options
+    if (seed === undefined || peers.length === 0 || answers.length < this.#addresses.size) return false
+    return answers.every((one) => 'peer' in one && one.peer.clusterId === '' && this.#name < one.peer.name)
   }
 
   /** The others may need the vote of this member. If they still commit the new id, it learns that it was replaced. */
