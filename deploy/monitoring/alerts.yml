@@ -183,6 +183,13 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires within three weeks or has expired."
           description: "Replace the file. The server reads it without a restart, except under Docker Compose."
+      - alert: VarveCertificateFault
+        expr: varve_certificate_fault == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} refuses its certificate files, or TLS handshakes fail with them."
+          description: "Its /readyz names the cause. Correct the files before you restart it."
       - alert: VarveFollowerBehind
         expr: varve_cluster_peer_lag_records > 10000
         for: 5m

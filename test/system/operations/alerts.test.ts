@@ -347,7 +347,7 @@ describe.runIf(skipUnless(...needsPrometheus))('alerts', { tags: 'long' }, () =>
     await prometheus.resolves(['VarveImportForgotten'])
   })
 
-  test('fire while a certificate has ten days left', async () => {
+  test('fire while a certificate has ten days left, or its key is missing', async () => {
     const directory = scratch()
     const { cert, key } = makeCertificates(directory, 90).first
     const place = await startAlone({ VARVE_TLS_CERT: cert, VARVE_TLS_KEY: key })
@@ -357,7 +357,8 @@ describe.runIf(skipUnless(...needsPrometheus))('alerts', { tags: 'long' }, () =>
       place.server.signal('SIGHUP')
     }
     await prometheus.raises(['VarveCertificateExpires'], () => renew(10))
+    await prometheus.raises(['VarveCertificateFault'], () => rmSync(key))
     renew(90)
-    await prometheus.resolves(['VarveCertificateExpires'])
+    await prometheus.resolves(['VarveCertificateExpires', 'VarveCertificateFault'])
   })
 })
