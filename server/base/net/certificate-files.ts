@@ -24,6 +24,8 @@ export interface CertificateFilesOptions {
   readonly onFault: (sentence: string | undefined) => void
 }
 
+type Fault = Pick<Objection, 'text' | 'detail'> & { readonly isRefusal?: boolean }
+
 const pollMs = 1_000
 /** Files are written in pieces, and one after the other. */
 const settleMs = 200
@@ -51,7 +53,7 @@ export class CertificateFiles {
   readonly #listeners = new Set<(certificates: SecureContextOptions) => void>()
   #current: SecureContextOptions
   #expiries: readonly CertificateExpiry[]
-  #fault: Pick<Objection, 'text' | 'detail'> | undefined
+  #fault: Fault | undefined
   /** The state of the files at the last poll, and when they were last read. */
   #seenStamp: string
   #readStamp: string
@@ -79,6 +81,11 @@ export class CertificateFiles {
   /** Why the files are refused, or what is wrong with the certificates in use. It names no hosts. */
   get fault(): string | undefined {
     return this.#fault?.text
+  }
+
+  /** The `fault`, if the files are worse than the certificates in use. */
+  get refusal(): string | undefined {
+    return this.#fault?.isRefusal === true ? this.#fault.text : undefined
   }
 
   /** Calls the listener after each renewal, until the returned function is called. */
@@ -144,12 +151,12 @@ export class CertificateFiles {
     this.#report(objections.find(({ isCertain }) => isCertain))
   }
 
-  #refuse({ text, detail }: Pick<Objection, 'text' | 'detail'>): void {
+  #refuse({ text, detail }: Fault): void {
     const effect = 'The previous certificates stay in use, but only until the next start.'
-    if (this.#isOpen) this.#report({ text: `${text} ${effect}`, detail })
+    if (this.#isOpen) this.#report({ text: `${text} ${effect}`, detail, isRefusal: true })
   }
 
-  #report(fault: Pick<Objection, 'text' | 'detail'> | undefined): void {
+  #report(fault: Fault | undefined): void {
     const before = this.#fault && sentenceOf(this.#fault)
     const sentence = fault && sentenceOf(fault)
     this.#fault = fault

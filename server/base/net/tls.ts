@@ -14,7 +14,7 @@ import { type CertificatePaths, readCertificates } from './certificates.ts'
  */
 export type TlsMode = 'allow' | 'prefer' | 'require'
 
-export type ServedCertificates = Pick<CertificateFiles, 'current' | 'fault' | 'onChange'>
+export type ServedCertificates = Pick<CertificateFiles, 'current' | 'fault' | 'refusal' | 'onChange'>
 
 export interface TlsOptions extends CertificatePaths {
   /** Default: `require`. */

@@ -143,6 +143,8 @@ export interface ClusterView {
   readonly damage?: string | undefined
   /** What is wrong with the certificates of this member. Missing without TLS between the members. */
   readonly certificateFault?: (() => string | undefined) | undefined
+  /** Why this member could not connect to the others after a restart. */
+  readonly restartObstacle?: (() => string | undefined) | undefined
   /** How often this member has replaced its tables because of damage. */
   readonly repairs?: number
   /**

@@ -37,6 +37,11 @@ export class CertificateProbes {
     return this.#options.files.fault ?? this.#fault
   }
 
+  /** Why the member would lose connections by a restart. A fault with which it has started is no such reason. */
+  get restartObstacle(): string | undefined {
+    return this.#options.files.refusal ?? this.#fault
+  }
+
   close(): void {
     this.#stopListening()
     this.#probing.abort()

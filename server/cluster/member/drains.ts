@@ -56,12 +56,12 @@ export class Drains implements DrainControl {
   #cancelTimer: (() => void) | undefined
 
   constructor(context: DrainsContext) {
-    const { store, calls, incarnation } = context
+    const { view, store, calls, incarnation } = context
     this.#context = context
     store.records.onChange?.(() => {
       this.#isStale = true
     })
-    calls.handle('run', () => ({ run: incarnation }))
+    calls.handle('run', () => ({ run: incarnation, obstacle: view.restartObstacle?.() }))
     calls.handle('healthy-run', async () => {
       if (store.isDamaged || store.database.health === 'stopped') throw new Error('The member cannot store writes.')
       await store.refresh()
@@ -154,6 +154,13 @@ export class Drains implements DrainControl {
     return answer && String(answer['run'])
   }
 
+  async #restartObstacleOf(id: string): Promise<string | undefined> {
+    const { view, calls, isOutdated } = this.#context
+    const answer = isOutdated(Number(id)) ? undefined : await calls.call(Number(id), 'run').catch(() => undefined)
+    if (typeof answer?.['obstacle'] !== 'string') return undefined
+    return `Member ${memberOf(view, id)?.name} may be unable to return after a restart. ${answer['obstacle']}`
+  }
+
   async #hasEnded({ id, run: incarnation }: Drain): Promise<boolean> {
     return (
       memberOf(this.#context.view, id) === undefined ||
@@ -171,7 +178,11 @@ export class Drains implements DrainControl {
     const others = voters.filter((voter) => voter.id !== id)
     if (2 * others.length <= voters.length)
       return 'A cluster of fewer than three voters needs all of them. Add a member first.'
-    const incarnations = await Promise.all(others.map((voter) => this.#ask(voter.id, 'healthy-run')))
+    const [ownObstacle, incarnations] = await Promise.all([
+      this.#restartObstacleOf(id),
+      Promise.all(others.map((voter) => this.#ask(voter.id, 'healthy-run')))
+    ])
+    if (ownObstacle !== undefined) return ownObstacle
     const unhealthy = others.filter((_, i) => incarnations[i] === undefined).map(({ name }) => `member ${name}`)
     const healthy = others.length - unhealthy.length
     if (2 * healthy > voters.length) return undefined

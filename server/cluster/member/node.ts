@@ -279,7 +279,7 @@ class NodeParts {
     view.verification = services.verifier
     view.snapshotCounts = services.snapshotCounts
     view.membership = store.participation?.changes
-    view.certificateFault = this.#probeCertificates(transport)
+    this.#probeCertificates(view, transport)
     store.cluster = view
     this.#introductions = this.#introductionsOf(store, contacts, transport, clusterId)
     contacts.start()
@@ -311,12 +311,13 @@ class NodeParts {
     }
   }
 
-  #probeCertificates(transport: Transport): MemberView['certificateFault'] {
+  #probeCertificates(view: MemberView, transport: Transport): void {
     const { tls, clock } = this.#options
-    if (tls?.files === undefined) return undefined
+    if (tls?.files === undefined) return
     const others = (): MemberInfo[] => this.#members.filter(({ id }) => id !== this.#id)
     this.#probes = new CertificateProbes({ files: tls.files, transport, clock, others })
-    return () => this.#probes?.fault
+    view.certificateFault = () => this.#probes?.fault
+    view.restartObstacle = () => this.#probes?.restartObstacle
   }
 
   #damageChanged(damage: Error | undefined, isReplaced: boolean): void {

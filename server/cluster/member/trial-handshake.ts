@@ -20,7 +20,7 @@ export interface Trial {
 }
 
 export async function objectionsOfMembers(certificates: SecureContextOptions, trial: Trial): Promise<Objection[]> {
-  const files = { current: certificates, fault: undefined, onChange: () => () => {} }
+  const files = { current: certificates, fault: undefined, refusal: undefined, onChange: () => () => {} }
   const security = new Security({ tls: { ...trial.paths, files }, handshakeMs: defaultTransportLimits.handshakeMs })
   const { client, server } = MemorySocket.pair()
   try {

@@ -193,6 +193,7 @@ export class MemberView implements ClusterView {
 
   damage: string | undefined
   certificateFault: (() => string | undefined) | undefined
+  restartObstacle: (() => string | undefined) | undefined
   repairs = 0
   membership: MembershipControl | undefined
   drains?: DrainControl

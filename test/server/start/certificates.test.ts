@@ -110,13 +110,15 @@ describe.each<[string, () => Partial<Paths>, RegExp]>([
     await takes(wrong())
     await files.reload()
     expect([uses(good), files.fault, ...errors]).toEqual([true, ...Array(2).fill(expect.stringMatching(cause))])
+    expect(files.refusal).toBe(files.fault)
     expect(files.fault).not.toMatch(/127\.0|example/)
     expect([await takes(issued()), files.fault]).toEqual([true, undefined])
   })
 
   test('is reported at a start, by config check and by doctor', async () => {
     const tls = install({ ...good, ...wrong() })
-    expect((await opened(tls)).errors).toEqual([expect.stringMatching(cause)])
+    const { errors, files } = await opened(tls)
+    expect([errors, files.refusal]).toEqual([[expect.stringMatching(cause)], undefined])
     const file = configFile(tls)
     expect(await run(['config', 'check', file])).toMatchObject({ code: 2, stderr: expect.stringMatching(cause) })
     const { findings } = JSON.parse((await run(['doctor', '-f', file, '--json'])).stdout)

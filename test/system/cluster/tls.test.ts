@@ -87,6 +87,8 @@ test('a running cluster turns TLS on and replaces its CA', async () => {
   await expect
     .poll(status)
     .toMatch(/Member 3 has a problem.*3-cert\.pem: the certificate is not signed by a trusted CA/)
+  const drain = () => varve(first, 'cluster', 'drain', '3', '--ca', at('new/ca.pem'))
+  expect((await drain()).stderr).toMatch(/Member 3 may be unable to return.*3-cert\.pem/)
   expect(await cluster.end(first, 'SIGTERM')).toBe(0)
   await cluster.restart(first)
   await allServe(cluster, '--ca', at('new/ca.pem'))
@@ -96,6 +98,8 @@ test('a running cluster turns TLS on and replaces its CA', async () => {
   await expect
     .poll(status)
     .toMatch(/Member 3 has a problem.*New connections to member 1 fail.*not signed by a trusted CA/)
+  expect((await drain()).stderr).toMatch(/Member 3 may be unable to return.*New connections/)
   for (const name of ['ca.pem', 'cert.pem', 'key.pem']) install(third.id, name, `new/${name}`)
   await expect.poll(status).toContain('healthy: ')
+  await expect.poll(drain).toMatchObject({ code: 0 })
 })
