@@ -4,7 +4,8 @@
 // 2. Changed files are read once they have stopped changing, and are taken or refused together.
 // 3. They are refused if they fail a check that the certificates in use pass. So a renewal never makes things worse,
 //    and a setup that has always failed a check can still be renewed.
-// 4. While there is a fault, the checks are repeated, because dates and permissions can mend it.
+// 4. While there is a fault, the checks are repeated, because dates and permissions can mend it. The pauses grow,
+//    because a check with large keys or many CAs holds the event loop.
 import { stat } from 'node:fs/promises'
 import type { SecureContextOptions } from 'node:tls'
 import { messageOf } from '../../../lib/internal/base.ts'
@@ -29,7 +30,8 @@ type Fault = Pick<Objection, 'text' | 'detail'> & { readonly isRefusal?: boolean
 const pollMs = 1_000
 /** Files are written in pieces, and one after the other. */
 const settleMs = 200
-const retryMs = 3_000
+const retryMsMin = 3_000
+const retryMsMax = 60_000
 
 export class CertificateFiles {
   /** A signal concerns all servers of the process. */
@@ -58,6 +60,7 @@ export class CertificateFiles {
   #seenStamp: string
   #readStamp: string
   #checkedMs = Date.now()
+  #retryMs = retryMsMin
   #reloading: Promise<void> = Promise.resolve()
   #timer: NodeJS.Timeout | undefined
 
@@ -120,6 +123,7 @@ export class CertificateFiles {
     const isSettled = stamp === this.#seenStamp
     this.#seenStamp = stamp
     if (isSettled && (stamp !== this.#readStamp || this.#isCheckDue())) {
+      this.#retryMs = stamp === this.#readStamp ? Math.min(2 * this.#retryMs, retryMsMax) : retryMsMin
       this.#readStamp = stamp
       await this.reload()
     }
@@ -128,7 +132,7 @@ export class CertificateFiles {
 
   #isCheckDue(): boolean {
     const nowMs = Date.now()
-    if (this.#fault !== undefined) return Math.abs(nowMs - this.#checkedMs) >= retryMs
+    if (this.#fault !== undefined) return Math.abs(nowMs - this.#checkedMs) >= this.#retryMs
     // A certificate is valid throughout its last second.
     return this.#expiries.some(({ expiresMs }) => this.#checkedMs < expiresMs + 1_000 && expiresMs + 1_000 <= nowMs)
   }

@@ -11,6 +11,7 @@ import {
   writeFileSync
 } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { CertificateFiles } from '../../../server/base/net/certificate-files.ts'
 import { type CertificateRequest, certify } from '../../../server/cli/certificates/directory.ts'
@@ -184,6 +185,23 @@ test('a certificate is taken when it becomes valid, and reported when it expires
   await expect.poll(() => [uses(next), files.fault]).toEqual([true, undefined])
   vi.setSystemTime(Date.now() + 40 * dayMs)
   await expect.poll(() => files.fault).toMatch(/cert\.pem expired at/)
+})
+
+test('a lasting fault is checked once a minute', async () => {
+  vi.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const objectionsTo = vi.fn(async () => [{ check: 'dates', isCertain: true, text: 'It is not valid yet.' }])
+  const files = await CertificateFiles.open({ paths: good, objectionsTo, onFault() {} })
+  onTestFinished(() => files.close())
+  const checksIn = async (seconds: number): Promise<number> => {
+    objectionsTo.mockClear()
+    for (let i = 0; i < seconds; i++) {
+      vi.advanceTimersByTime(1_000)
+      while (vi.getTimerCount() === 0) await setImmediate()
+    }
+    return objectionsTo.mock.calls.length
+  }
+  expect([await checksIn(10), await checksIn(90), await checksIn(180)]).toEqual([2, 3, 3])
 })
 
 describe.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certificates'))('from openssl', () => {
