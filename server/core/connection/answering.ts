@@ -6,6 +6,9 @@
 // For example, a client sends 1 000 GETs of values with 1 MB each. After the first replies, each group has one GET, and
 // the connection sends its reply before it reads the next value. With values of 100 bytes, each group may have eight times
 // the reads of the one before, up to a limit.
+//
+// The replies to a chunk of input are sent together, which saves system calls. But if its groups wait one after the other, as
+// for a slow disk, the finished replies are sent before the next wait, because a client gives up after a long silence.
 import { performance } from 'node:perf_hooks'
 import { turn } from '../../base/net/turn.ts'
 import { errorReply, type Reply, sizeOf } from '../../base/protocol/reply.ts'
@@ -45,6 +48,11 @@ const growthMax = 8
 const singlesMax = 32
 /** This many requests may always share a wait. */
 const sharingMin = 32
+/**
+ * Finished replies are kept for later ones only this long. Without syncs, a group mostly waits for the other connections of
+ * a turn, and further system calls would slow down a server that is already busy.
+ */
+const unsentMsMax = { synced: 5, unsynced: 50 } as const
 
 const writesAfterCommit = ({ kind, command }: AdmittedRequest): boolean => kind === 'serve' && command.isWrite
 
@@ -197,7 +205,7 @@ export class Answering implements Output, Asker {
       }
       this.#isLast = requests.isAtEnd && !this.#connection.hasInput
       if (this.#isSynced) this.#beginWait(burst.name === 'SET')
-      return this.#startBurst(burst, command, requests)
+      return this.#startBurst(burst, command, requests) ?? this.#beforeWait(requests, 1)
     }
     const { batchMax } = this.#limits
     const alike = isSingly ? requests.take(1, 1) : requests.take(this.#readsMax, batchMax)
@@ -215,7 +223,7 @@ export class Answering implements Output, Asker {
     const replies = this.#dispatch(group)
     if (Array.isArray(replies)) return this.#finish(group, replies, requests)
     replies.then((late) => this.#connection.resume(() => this.#finish(group, late, requests)), this.#connection.abandon)
-    return undefined
+    return this.#beforeWait(requests, group.length)
   }
 
   answered(reply: Encoded | undefined, micros?: number): void {
@@ -293,6 +301,18 @@ export class Answering implements Output, Asker {
     return !this.isConfirmed && server.store.cluster !== undefined && reads === server.store.reads
       ? 'barrier'
       : 'commit'
+  }
+
+  /** Sends the finished replies if they are due. `count` is the most parts in which the waiting group may be answered. */
+  #beforeWait(requests: Requests, count: number): undefined {
+    const { unsentSinceMs } = requests
+    if (unsentSinceMs === undefined && count === 1 && requests.isAtEnd) return
+    const nowMs = this.#caller.server.monotonicMs()
+    if (unsentSinceMs !== undefined) {
+      if (nowMs - unsentSinceMs < (this.#isSynced ? unsentMsMax.synced : unsentMsMax.unsynced)) return
+      this.#writer.sendFinished()
+    }
+    requests.unsentSinceMs = nowMs
   }
 
   /** A write may run on another member, and only a later barrier or commit shows it here. */

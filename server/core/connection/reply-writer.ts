@@ -82,6 +82,8 @@ export class ReplyWriter {
     const { sentBytes } = this
     this.#stalledTicks = this.#outbox.isFull && sentBytes === this.#sentAtTick ? this.#stalledTicks + 1 : 0
     this.#sentAtTick = sentBytes
+    // A request that waits for long must not keep back the replies before it.
+    if (this.#connection.isServing) this.sendFinished()
   }
 
   /** Serving goes on only when the socket has room. */
@@ -161,6 +163,13 @@ export class ReplyWriter {
     this.#hasUnreserved = false
     this.#memory.output(this.#connection, -this.#connection.outputBytes)
     return undefined
+  }
+
+  /** Sends the replies so far while a later request runs. If the socket is full, they are left to the next `write`. */
+  sendFinished(): void {
+    if (this.isEmpty || this.isBlocked || this.isInChunks || this.#bytes > chunkBytes) return
+    const bytes = this.#bytes
+    if (this.flush()) this.#memory.output(this.#connection, -Math.min(bytes, this.#connection.outputBytes))
   }
 
   /** Encodes and sends what is ready. Returns false if the socket is full; replies may then be left. */

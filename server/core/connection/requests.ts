@@ -52,6 +52,8 @@ export type Sharing = 'nothing' | 'commit' | 'barrier' | 'failed'
 export class Requests {
   /** The pipeline of these requests is longer than their chunk. */
   readonly isInLongPipeline: boolean
+  /** The time at which the first of them began to wait, or at which replies were last sent before their end. */
+  unsentSinceMs: number | undefined
   readonly #decoded: Decoded[]
   readonly #caller: Caller
   readonly #language: 'resp' | 'line'

@@ -64,6 +64,11 @@ export class FakeClock implements ServerClock {
     }
   }
 
+  /** Advances the clock, and calls no timer. */
+  skip(ms: number): void {
+    this.#nowMs += ms
+  }
+
   /** Advances the clock second by second. */
   pass(seconds: number): void {
     for (let i = 0; i < seconds; i++) {
