@@ -5,7 +5,8 @@
 // 1. No write is executed twice. A request is only sent again if the other member confirmed that it executed nothing.
 //    If that member does not answer in time, the outcome is unknown. That time is extended once a second while the
 //    leader reports that the request runs, and while a long message is on its way between the two.
-// 2. The requests of one message run in order, and a connection sends its messages one after the other.
+// 2. The requests of one message run in order, and a connection sends its messages one after the other. If they take long,
+//    the leader answers the first ones, so that the client sees progress, and the connection sends the others again.
 // 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
 //    client's connection. A transaction usually travels as a message of its own, with `watched`: only that form carries
 //    watched keys, and a leader of varve 0.6.0 or earlier knows no other. In a mixed group it is one EXEC with its commands in `queued`.
@@ -27,7 +28,14 @@ import { type CommandRequest, wordOf } from '../../base/protocol/description.ts'
 import { missingArray, type Reply, unknownOutcome } from '../../base/protocol/reply.ts'
 import { deadlines, msOf } from '../../base/topology/deadlines.ts'
 import { leaderOf, leads } from '../../base/topology/view.ts'
-import { Caller, type ForwardedRequest, type Forwarding, newTransaction } from '../../core/commands/base/caller.ts'
+import {
+  Caller,
+  type ForwardedRequest,
+  type Forwarding,
+  type ForwardOptions,
+  type LongReplyShare,
+  newTransaction
+} from '../../core/commands/base/caller.ts'
 import type { AdmittedRequest } from '../../core/commands/base/command.ts'
 import { accept } from '../../core/execute/accept.ts'
 import { dispatch, dispatchAll } from '../../core/execute/dispatch.ts'
@@ -38,7 +46,7 @@ import { type Publisher, predecessorAt } from '../../core/services/pubsub/relay.
 import { endAll, isTouched, type Watched } from '../../core/services/watched-keys.ts'
 import { LeaderQueue } from '../../core/store/leader-queue.ts'
 import type { ForwarderContext } from './context.ts'
-import { LongReplies, type LongReplyShare } from './long-replies.ts'
+import { LongReplies } from './long-replies.ts'
 import {
   encodeForwardRequest,
   encodeLongArrays,
@@ -67,6 +75,7 @@ interface PendingRequest {
   untilMs: number
   readonly count: number
   readonly isMixed: boolean
+  readonly mayEndEarly: boolean
   readonly publisher: Publisher
 }
 
@@ -78,6 +87,8 @@ const bytesPerMs = 4_096
 const formerLeaderMs = 1_000
 /** The pause before a refused request is sent again. */
 const retryDelayMs = 50
+/** After this time, the leader begins no further job of a message that may end early. */
+const messageMsMax = 50
 
 const repeated = (reply: Reply, count: number): readonly Reply[] => Array.from({ length: count }, () => reply)
 
@@ -91,7 +102,7 @@ export class Forwarder implements Forwarding {
   readonly #leaderQueue: LeaderQueue
   readonly #waits: ClusterWaits
   readonly #parts: ServedParts
-  readonly #longReplies = new LongReplies()
+  readonly #longReplies: LongReplies
   readonly #receivedParts: ReceivedTotal = { bytes: 0 }
   /** These calls have no timers, which would cost time for each write. `tick` checks their deadlines. */
   readonly #pending: PendingCalls<readonly Reply[], PendingRequest>
@@ -115,6 +126,7 @@ export class Forwarder implements Forwarding {
       after,
       syncMs: () => view.quorumSyncMs
     })
+    this.#longReplies = new LongReplies(after)
     this.#waits = new ClusterWaits(context)
     this.#parts = new ServedParts(context)
     this.#stops = [
@@ -143,8 +155,8 @@ export class Forwarder implements Forwarding {
     return !this.#leads && this.serves(caller)
   }
 
-  forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]> {
-    return this.#request({ ...senderOf(caller), requests }, caller)
+  forward(requests: readonly CommandRequest[], caller: Caller, options?: ForwardOptions): Promise<readonly Reply[]> {
+    return this.#request({ ...senderOf(caller), ...options, requests }, caller)
   }
 
   get takesMixedGroups(): boolean {
@@ -156,10 +168,11 @@ export class Forwarder implements Forwarding {
   async forwardMixed(
     requests: readonly ForwardedRequest[],
     caller: Caller,
-    isAtomic: boolean
+    isAtomic: boolean,
+    isInShortPipeline?: boolean
   ): Promise<readonly Reply[]> {
     if (hasManyArguments(requests)) return []
-    const payload = { ...senderOf(caller), requests, isMixed: true }
+    const payload = { ...senderOf(caller), requests, isMixed: true, isInShortPipeline }
     return isAtomic
       ? this.#request(payload, caller)
       : this.#attempt(payload, caller).catch(() => repeated(unknownOutcome, requests.length))
@@ -246,7 +259,7 @@ export class Forwarder implements Forwarding {
       const { requests, watched } = payload
       const isWhole = watched !== undefined || payload.isMixed === true
       const rest = isWhole ? requests : positions.map((at) => requests[at] as CommandRequest)
-      const again = await this.#send({ ...payload, requests: rest }, publisher)
+      const again = await this.#send({ ...payload, requests: rest, mayEndEarly: undefined }, publisher)
       replies = isWhole ? again : replaced(replies, positions, again)
     }
     return replies.map((reply) => (isRefused(reply) ? refused : reply))
@@ -284,6 +297,7 @@ export class Forwarder implements Forwarding {
       untilMs: nowMs() + answerTimeoutMs + Math.floor(message.length / bytesPerMs),
       count,
       isMixed,
+      mayEndEarly: payload.mayEndEarly === true,
       publisher
     })
   }
@@ -296,8 +310,9 @@ export class Forwarder implements Forwarding {
     else if (pending.isMixed && isRefusalOfSection(refusal)) this.#pending.resolve(id, [refusal])
     else if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
     else {
-      const isWhole = pending.isMixed ? replies.length <= pending.count : replies.length === pending.count
-      this.#pending.resolve(id, isWhole ? replies : repeated(unknownOutcome, pending.count))
+      const countMin = pending.isMixed ? 0 : pending.mayEndEarly ? 1 : pending.count
+      const isValid = replies.length >= countMin && replies.length <= pending.count
+      this.#pending.resolve(id, isValid ? replies : repeated(unknownOutcome, pending.count))
     }
   }
 
@@ -356,7 +371,8 @@ export class Forwarder implements Forwarding {
     const server = this.#context.server()
     const caller = Caller.detached(server, server.users.identityOf(payload.user), payload.version, payload.database)
     caller.lastMessage = publisher.lastMessage
-    caller.link.admitsLongReply = share?.admit
+    caller.link.longReplies = share
+    caller.link.isInShortPipeline = payload.isInShortPipeline === true
     const replies = await executeAs(caller, payload)
     publisher.lastMessage = caller.lastMessage
     return replies
@@ -364,12 +380,12 @@ export class Forwarder implements Forwarding {
 }
 
 function executeAs(caller: Caller, payload: ForwardPayload): Promise<readonly Reply[]> {
-  const { language, requests, watched, watchedUpTo, publishes, isMixed } = payload
+  const { language, requests, watched, watchedUpTo, publishes, isMixed, mayEndEarly } = payload
   if (isMixed === true) return executeMixed(requests, caller)
   if (watched !== undefined) caller.transaction = newTransaction()
   const accepted = requests.map((request) => acceptForwarded(request, caller, language))
   return watched === undefined
-    ? dispatchAll(accepted, caller)
+    ? dispatchAll(accepted, caller, mayEndEarly === true ? messageMsMax : undefined)
     : executeTransaction(watched, watchedUpTo, publishes === true, caller).then((reply) => [reply])
 }
 

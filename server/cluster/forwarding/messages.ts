@@ -22,7 +22,7 @@ import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { encodeResp } from '../../base/protocol/resp-encoder.ts'
 import type { ClusterView } from '../../base/topology/view.ts'
-import type { ForwardedRequest } from '../../core/commands/base/caller.ts'
+import type { ForwardedRequest, ForwardOptions } from '../../core/commands/base/caller.ts'
 import { databaseIndexes } from '../../core/store/store.ts'
 
 export const refused = errorReply(noLeaderTexts.notForwarded, 'NO_LEADER')
@@ -31,7 +31,7 @@ export const refused = errorReply(noLeaderTexts.notForwarded, 'NO_LEADER')
 export const messageBytesMaxTo = ({ peerMessages }: ClusterView, id: string): number =>
   peerMessages?.takesLongMessages(id) === false ? formerPeerMessageBytesMax : peerMessageBytesMax
 
-const shareBytesMin = 64 * 2 ** 20
+export const shareBytesMin: number = 64 * 2 ** 20
 
 /**
  * The limit for the requests or replies that wait in the queue to a member. A low total for clients does not lower it,
@@ -45,7 +45,7 @@ export function tooLarge(bytesMax: number): Reply {
 }
 
 /** The body of a request to the leader. */
-export interface ForwardRequest {
+export interface ForwardRequest extends ForwardOptions {
   readonly id: number
   /** The incarnation of the sender, so that a restarted process ignores answers to the previous one. */
   readonly run: string
@@ -81,8 +81,8 @@ export type ForwardPayload = Omit<ForwardRequest, 'id' | 'run'>
 
 export interface ForwardResponse extends Pick<ForwardRequest, 'id' | 'run'> {
   /**
-   * One reply for each request. `refused`: nothing was executed. `running`: the replies follow later; members of varve
-   * 0.3.0 drop that message.
+   * One reply for each request that has run. `refused`: nothing was executed. `running`: the replies follow later;
+   * members of varve 0.3.0 drop that message.
    */
   readonly replies: readonly Reply[] | 'refused' | 'running'
   /** @see refusalOfSection. There are no replies then, so members of varve 0.7.0 run the requests one by one. */

@@ -8,7 +8,7 @@
 //           └──────────── one section ────────────────┘
 //
 // A connection puts a section into one group, which is mixed if it has reads (mixed-groups.ts). The job of that group does not
-// end within the section, unless one of its requests is long or fails (attempt.ts).
+// end within the section, unless one of its requests fails (attempt.ts). A long section runs in slices (long-sections.ts).
 
 import { tableHash } from '../../../lib/internal/base.ts'
 import { type Arguments, acceptsCount, keysOf } from '../../base/protocol/description.ts'

@@ -7,18 +7,18 @@
 //    before that request. If it is the first one, the job has a failure, and job.ts decides what follows.
 // 3. The savepoint is then moved past the repeated requests. So the time stays linear, however many requests fail.
 // 4. The requests of a pipeline that read and write one key are an atomic section (atomic-sections.ts). A job ends before a
-//    section rather than within it. If its first section needs the disk, the job loads the data and runs again. A section
-//    that takes too long or has an error is divided, and is then not atomic.
+//    section rather than within it. If its first section needs the disk, the job loads the data and runs again. If it
+//    takes too long, it usually runs in slices (long-sections.ts). Otherwise, or after an error, it is divided and not atomic.
 //
 // For example, two HSETs change one hash in memory, and then a third request needs the disk. The rollback discards both
 // changes, because the hash was not saved between them. So both HSETs run again, the hash is saved, and the job ends with
 // two replies.
 
-import { assert, sliceUnits } from '../../../lib/internal/base.ts'
+import { assert, CacheMiss, sliceUnits } from '../../../lib/internal/base.ts'
 import type { Savepoint, Workspace } from '../../../lib/internal/workspace.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { isSteps } from '../commands/base/keyspace.ts'
-import { needsOwnSaves, tooLong } from '../store/signals.ts'
+import { longSection, needsOwnSaves, needsRoom, tooLong } from '../store/signals.ts'
 import type { DecidingLimits } from '../store/store.ts'
 import { errorReplyTo, isRefusedByIndex } from './errors.ts'
 import { Execution, isShortMiss, type Runner, shortUnitsMax } from './execution.ts'
@@ -175,14 +175,14 @@ class Attempt {
 
   /**
    * Whether a job that has done its share of the work ends. Within an atomic section it goes on, up to the limit of a short
-   * attempt. It then throws `tooLong`, which moves the section into the next job, unless the section began this one.
+   * attempt. It then throws `tooLong`, which moves the section into the next job, or into slices if it began this one.
    */
   #mayEnd(run: JobRun): boolean {
     const { length } = run.replies
     const start = length === run.requestsMax ? length : this.#startOfSection(run, length)
     if (start === length) return true
     if (run.units + this.#execution.totalUnits < shortUnitsMax) return false
-    if (start > 0) throw tooLong
+    if (start > 0 || run.job.staysWhole === true) throw tooLong
     return true
   }
 
@@ -257,10 +257,23 @@ class Attempt {
     return saves.at(-1) as Saved
   }
 
-  #rollBack(obstacle: unknown): void {
+  /** Whether the job's first section has exceeded the work or the memory of an attempt, and can run in slices. */
+  #isLongSection(obstacle: unknown, run: JobRun): boolean {
+    const failed = run.replies.length
+    const isLong =
+      obstacle === tooLong ||
+      (obstacle === needsRoom && failed > 0) ||
+      (obstacle instanceof CacheMiss && !isShortMiss(obstacle))
+    if (!isLong || failed === run.requestsMax || this.#isAlone || this.#startOfSection(run, failed) > 0) return false
+    // The section would end before a script that is long by itself.
+    return run.job.staysWhole === true && !(failed === 0 && run.job.first.command.flags.includes('script'))
+  }
+
+  #rollBack(thrown: unknown): void {
     const execution = this.#execution
     const runs = this.#runs
     const run = runs[this.#at] as JobRun
+    const obstacle = this.#isLongSection(thrown, run) ? longSection : thrown
     const failed = run.replies.length
     const end = this.#endFor(obstacle, run)
     const saved = this.#savedBefore(end)
@@ -296,6 +309,7 @@ class Attempt {
   #endFor(obstacle: unknown, run: JobRun): number {
     const failed = run.replies.length
     if (obstacle === needsOwnSaves || isRefusedByIndex(obstacle) || failed === run.requestsMax) return failed
+    if (obstacle === longSection) return 0
     const start = this.#startOfSection(run, failed)
     return start > 0 || isShortMiss(obstacle) ? start : failed
   }

@@ -425,7 +425,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       return { add: (item) => chunks.add(item), end: () => ({ kind: 'many', replies: chunks.take() }) }
     }
     const mayStream = this.#mayStream()
-    const isAlone = !this.isNested
+    const isAlone = !this.isNested && !this.execution.isSection
     let room = isAlone ? this.caller.heldBytesMax : this.#heldBytesMax()
     const items = this.heldItems()
     const add = (item: Reply): void => {
@@ -483,8 +483,9 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   *flush(): Steps<void> {
-    if (this.within !== undefined && this.heldBytes > this.#heldBytesMax()) throw this.#tooLarge('result')
-    if (this.within !== undefined || this.workspace.writes.length === 0) return
+    const isAlone = this.within === undefined && !this.execution.isSection
+    if (!isAlone && this.heldBytes > this.#heldBytesMax()) throw this.#tooLarge('result')
+    if (!isAlone || this.workspace.writes.length === 0) return
     if (this.execution.hasUnindexed) yield* this.execution.updateIndexes() ?? []
     yield this.execution.flush?.() ?? Promise.resolve()
   }

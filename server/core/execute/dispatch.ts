@@ -18,7 +18,7 @@
 // applied the earlier commits. The INCR travels to the leader, and its reply comes back through the follower.
 
 import type { Reply } from '../../base/protocol/reply.ts'
-import type { Caller, ForwardedRequest, Forwarding } from '../commands/base/caller.ts'
+import type { Caller, ForwardedRequest, Forwarding, ForwardOptions } from '../commands/base/caller.ts'
 import { type AdmittedRequest, isJoined, isMixed, isPublication } from '../commands/base/command.ts'
 import { receiversOf } from '../commands/pubsub/subscribe.ts'
 import { AtomicSections } from './atomic-sections.ts'
@@ -61,10 +61,15 @@ export function dispatch(
   }
   if (forwarding !== undefined && needsAllShards(first, caller))
     return forwarding.acrossShards(first, caller).then((reply) => [reply])
-  if (needsLeader(first) && caller.forwardsWrites) return forward(requests, caller)
+  if (needsLeader(first) && caller.forwardsWrites) return forward(requests, caller, optionsOf(requests, output, true))
   const replies = first.kind === 'serve' ? serve(first, caller, false, output) : run(requests, caller, output)
   if (Array.isArray(replies) || forwarding === undefined || !needsLeader(first)) return replies
-  return replies.then((late) => forwardRefused(late, () => requests, caller))
+  return replies.then((late) => forwardRefused(late, () => requests, caller, output))
+}
+
+/** Only a connection has pipelines, and dispatches again what was not answered. */
+function optionsOf({ length }: readonly AdmittedRequest[], output?: Output, mayEndEarly?: true): ForwardOptions {
+  return output === undefined || length === 1 ? {} : { isInShortPipeline: !output.isInLongPipeline, mayEndEarly }
 }
 
 /** Executes requests on this server. */
@@ -104,15 +109,17 @@ export function serve(
 export async function forwardRefused(
   replies: Reply[],
   requestsOf: () => readonly AdmittedRequest[],
-  caller: Caller
+  caller: Caller,
+  output?: Output
 ): Promise<Reply[]> {
   if (!caller.forwardsWrites || !replies.some((reply) => reply.kind === 'error' && reply.code === 'NOT_LEADER'))
     return replies
-  if (isRefusalOfSection(replies[0])) return forward(requestsOf(), caller)
-  const positions = repeatable(replies)
   const requests = requestsOf()
+  const options = optionsOf(requests, output)
+  if (isRefusalOfSection(replies[0])) return forward(requests, caller, options)
+  const positions = repeatable(replies)
   const refused = positions.map((at) => requests[at] as AdmittedRequest)
-  return refused.length === 0 ? replies : replaced(replies, positions, await forward(refused, caller))
+  return refused.length === 0 ? replies : replaced(replies, positions, await forward(refused, caller, options))
 }
 
 function sentOf(request: AdmittedRequest, caller: Caller): ForwardedRequest {
@@ -122,15 +129,20 @@ function sentOf(request: AdmittedRequest, caller: Caller): ForwardedRequest {
   return requestId === undefined ? sent : wrapOnce(sent, requestId)
 }
 
-async function forward(requests: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
+async function forward(
+  requests: readonly AdmittedRequest[],
+  caller: Caller,
+  options: ForwardOptions
+): Promise<Reply[]> {
   if (isMixed(requests)) {
-    const replies = await forwardMixed(requests, caller)
+    const replies = await forwardMixed(requests, caller, options)
     if (replies.length > 0 || requests.some(isJoined)) return replies
   }
   const forwarding = caller.server.forwarding as Forwarding
   const sent = (request: AdmittedRequest): ForwardedRequest => sentOf(request, caller)
   const { transaction } = requests[0] as AdmittedRequest
-  if (transaction === undefined) return (await forwarding.forward(requests.map(sent), caller)).map(withUpgradeAdvice)
+  if (transaction === undefined)
+    return (await forwarding.forward(requests.map(sent), caller, options)).map(withUpgradeAdvice)
   try {
     return [await forwarding.exec(transaction.requests.map(sent), transaction.watched, caller)]
   } catch (error) {
@@ -138,10 +150,14 @@ async function forward(requests: readonly AdmittedRequest[], caller: Caller): Pr
   }
 }
 
-async function forwardMixed(requests: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
+async function forwardMixed(
+  requests: readonly AdmittedRequest[],
+  caller: Caller,
+  { isInShortPipeline }: ForwardOptions
+): Promise<Reply[]> {
   const sent = requests.filter(isForwarded).map((request) => sentOf(request, caller))
   const isAtomic = AtomicSections.of(requests, caller, false).includes(0)
-  const all = await (caller.server.forwarding as Forwarding).forwardMixed(sent, caller, isAtomic)
+  const all = await (caller.server.forwarding as Forwarding).forwardMixed(sent, caller, isAtomic, isInShortPipeline)
   const [first] = all
   if (first !== undefined && (isRefused(first) || isRefusalOfSection(first)))
     return isAtomic ? [refusalOfSection(first)] : []
@@ -158,10 +174,12 @@ async function forwardMixed(requests: readonly AdmittedRequest[], caller: Caller
   return replies
 }
 
-/** Dispatches group after group, until all requests are answered. */
-export async function dispatchAll(all: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
+/** Dispatches group after group, until all requests are answered. With `msMax`, it begins no further group after that time. */
+export async function dispatchAll(all: readonly AdmittedRequest[], caller: Caller, msMax?: number): Promise<Reply[]> {
   const replies: Reply[] = []
+  const untilMs = msMax === undefined ? undefined : caller.server.monotonicMs() + msMax
   while (replies.length < all.length) {
+    if (untilMs !== undefined && replies.length > 0 && caller.server.monotonicMs() >= untilMs) break
     const first = all[replies.length] as AdmittedRequest
     let end = replies.length + 1
     while (end < all.length && joins(first, all[end] as AdmittedRequest)) end++

@@ -154,8 +154,8 @@ export function dryRunOn(source: Source, runner: Runner, mode: 'short' | 'dry-ru
   return execution
 }
 
-export function* dryRun(execution: Execution): Steps<void> {
-  const { caller, database, first } = execution.runner
-  const outcome = execute(new DatabaseView(execution, caller, database, undefined), first)
+export function* dryRun(execution: Execution, request: AdmittedRequest = execution.runner.first): Steps<void> {
+  const { caller, database } = execution.runner
+  const outcome = request.reply ?? execute(new DatabaseView(execution, caller, database, undefined), request)
   if (isSteps(outcome)) yield* outcome
 }

@@ -66,6 +66,8 @@ export interface Runner {
   readonly first: AdmittedRequest
   /** Those among its requests. They are searched at the first use, so only an attempt that has to end early asks. */
   readonly sections?: AtomicSections
+  /** Whether it begins with a section that runs in slices if it is long (long-sections.ts). */
+  readonly staysWhole?: boolean
   /** The size of the arguments, if it writes. */
   readonly bytes: number
   /** Whether it can run in one attempt with the jobs of other clients. */
@@ -127,6 +129,8 @@ export class Execution {
   readonly chunks: HeldItems | undefined
   /** Its results are discarded (dry-run.ts). */
   declare isDryRun?: true
+  /** It is the sliced execution of an atomic section (long-sections.ts). */
+  declare isSection?: true
   /** Whether the writes may have to be indexed. */
   hasIndexes: boolean
   /** Whether the save of a collection may be postponed. Undefined until it is needed. */

@@ -4,11 +4,12 @@
 import { keysOf } from '../../base/protocol/description.ts'
 import { longBytes, type Reply, sizeOfReply } from '../../base/protocol/reply.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
-import type { ReplyOrSteps } from '../commands/base/keyspace.ts'
+import { isSteps, type ReplyOrSteps, type Steps } from '../commands/base/keyspace.ts'
 import { refusalOfKeys } from '../commands/base/slots.ts'
 import { type Step, stepOf } from '../services/sessions/request-id.ts'
 import { needsRoom, tooLong } from '../store/signals.ts'
 import { DatabaseView, execute, streamedBytesMin } from './database-view.ts'
+import { errorReplyTo, isRefusedByIndex } from './errors.ts'
 import type { Execution, Runner } from './execution.ts'
 import type { Fetched } from './fetch.ts'
 
@@ -64,6 +65,25 @@ export class JobRun {
     return request.reply ?? refusal ?? slotRefusalOf(db, request) ?? execute(db, request)
   }
 
+  /** `begin` and the update of the indexes, in a sliced execution. */
+  *inSlices(request: AdmittedRequest): Steps<Reply> {
+    const { execution, caller } = this.db
+    const { workspace, hits, misses } = execution
+    const start = workspace.savepoint()
+    try {
+      const outcome = this.begin(request)
+      const reply = isSteps(outcome) ? yield* outcome : outcome
+      yield* execution.endCommand() ?? []
+      return reply
+    } catch (error) {
+      // The refusal of an index depends on what the request has read, so it is a reply, unless a flush has stored a part.
+      if (!isRefusedByIndex(error) || execution.workspace !== workspace) throw error
+      execution.rollback(start)
+      Object.assign(execution, { hits, misses })
+      return errorReplyTo(request, error, caller)
+    }
+  }
+
   /** Has to follow the update of the indexes. It may throw `needsRoom` if the request can be repeated. */
   finish({ command, requestId, original }: AdmittedRequest, reply: Reply, isRepeatable = true): void {
     const { db, replies } = this
@@ -72,7 +92,8 @@ export class JobRun {
     if (replies.length === 0) this.#replyBytes = 0
     if (reply.kind !== 'ok' && reply.kind !== 'integer') {
       this.#replyBytes += sizeOfReply(reply)
-      if (this.#replyBytes > longBytes) {
+      // A long section reserves the memory for all its replies at its end.
+      if (this.#replyBytes > longBytes && !execution.isSection) {
         if (original?.kind === 'read' && replies.length >= this.furthest && this.#isBetterAlone) throw tooLong
         this.#reserve(isRepeatable)
       }
@@ -94,7 +115,7 @@ export class JobRun {
   get #isBetterAlone(): boolean {
     const { sections, caller } = this.job
     if (this.#replyBytes > streamedBytesMin || sections?.includes(this.replies.length) !== true) return true
-    return caller.link.admitsLongReply?.(this.#replyBytes) === false
+    return caller.link.longReplies?.admit(this.#replyBytes) === false
   }
 
   #reserve(isRepeatable: boolean): void {

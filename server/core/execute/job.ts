@@ -1,12 +1,14 @@
 // Job: consecutive reads, consecutive writes, or a mixed group (mixed-groups.ts) of one client, from their admission to their
 // replies. It answers as many requests as fit into a short attempt (attempt.ts), and its caller puts the rest into the next
 // job. A request that throws ends the job before it, so only the first request ever leaves the usual path, or the first
-// atomic section (atomic-sections.ts) if that needs the disk. Its states are:
+// atomic section (atomic-sections.ts) if that needs the disk or is long. Its states are:
 //
 //   from        event                                            to
 //   preparing   its commands have what they need, such as Lua    queued
 //   queued      CacheMiss                                        loading; snapshot if there is nothing to load, or that costs too much
-//   queued      CacheMiss in an atomic section                   loading; if loads bring no progress, queued with the section divided
+//   queued      CacheMiss in an atomic section                   loading; if loads bring no progress, as after `longSection`
+//   queued      `longSection`                                    snapshot, for the whole section (long-sections.ts)
+//   any         no request of that section can run in it         preparing, with the section divided
 //   queued      `wantsWrite`                                     writing
 //   queued      `tooLong`; any other error of a read             snapshot
 //   loading     the disk has been read                           queued
@@ -40,7 +42,16 @@ import { type AdmittedRequest, isBlocking, isHeavy, isJoined, isMixed } from '..
 import { FenceWait, SlotError } from '../commands/base/slots.ts'
 import { addsData } from '../services/quota.ts'
 import { Conflict } from '../store/isolation.ts'
-import { fenced, needsDisk, needsLock, needsRoom, needsStreaming, tooLong, wantsWrite } from '../store/signals.ts'
+import {
+  fenced,
+  longSection,
+  needsDisk,
+  needsLock,
+  needsRoom,
+  needsStreaming,
+  tooLong,
+  wantsWrite
+} from '../store/signals.ts'
 import {
   type Decided,
   type Deciding,
@@ -57,6 +68,7 @@ import { loadAhead, loadDeclared } from './dry-run.ts'
 import { errorReplyTo, refusalOfSection } from './errors.ts'
 import { isShortMiss, type Waiting } from './execution.ts'
 import { runImported } from './imported.ts'
+import { staysWhole } from './long-sections.ts'
 import { type ReadJob, readAlone, readInBatch } from './read-batch.ts'
 import { runScript } from './scripts.ts'
 import {
@@ -132,6 +144,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   hasTriedWrite = false
   /** Its replies wait until the blocked clients that it has woken are served. */
   leavesWaiters = false
+  section: readonly AdmittedRequest[] | undefined
   #state: State = 'preparing'
   readonly #needsPreparing: boolean = false
   /** The number of requests that the last attempt has answered, or 1 if the first has thrown; 0 before it. */
@@ -192,6 +205,21 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
         ? AtomicSections.of(requests, caller, output?.isInLongPipeline === true)
         : AtomicSections.none
     return this.#sections
+  }
+
+  /** A long pipeline must not hold the write lock for its sections, because it has many. */
+  get staysWhole(): boolean {
+    const { caller, output } = this
+    const isShort = output === undefined ? caller.link.isInShortPipeline === true : !output.isInLongPipeline
+    return isShort && this.#isInSection && staysWhole(this.#firstSection)
+  }
+
+  get #firstSection(): readonly AdmittedRequest[] {
+    return this.requests.slice(0, this.sections.endOf(0))
+  }
+
+  ran(count: number): void {
+    this.#begun = Math.max(1, count)
   }
 
   /** They are safe to use again, because a job makes no further attempt once one may have been stored. */
@@ -278,6 +306,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   #begin(): Replies {
     this.#state = 'preparing'
     this.#begun = 0
+    this.section = undefined
     if (this.first.kind === 'local') return this.attempt(new Workspace(noSource))
     const prepared = this.#needsPreparing ? this.#prepare() : undefined
     return prepared === undefined ? this.#enqueue() : prepared.then(() => this.#enqueue())
@@ -352,7 +381,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       if (error instanceof Disconnected) {
         // A blocking pop that does not run loses nothing.
         const writes = (first.transaction?.requests ?? failed).filter(
-          (request) => request.kind === 'write' && !isBlocking(request)
+          (request) => request.kind === 'write' && !isJoined(request) && !isBlocking(request)
         )
         caller.server.activity.closedConnections.dropped(writes.length, caller.link.address)
       }
@@ -399,7 +428,10 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
       this.#state = this.#stateAfter(obstacle)
       if (this.#state === 'answered') throw obstacle
       try {
-        return await this.#enter(obstacle)
+        const replies = await this.#enter(obstacle)
+        if (this.section === undefined || replies.length > 0) return replies
+        this.#sections = AtomicSections.none
+        return await this.#beginAgain()
       } catch (thrown) {
         obstacle = thrown
       }
@@ -408,10 +440,11 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
 
   #stateAfter(obstacle: unknown): State {
     const state = this.#state
-    if (this.#isInSection && obstacle instanceof CacheMiss) return 'loading'
+    if (obstacle === longSection) return 'snapshot'
+    if (this.#isInSection && obstacle instanceof CacheMiss && this.section === undefined) return 'loading'
     if (obstacle === fenced && this.#mayRepeat) return 'fenced'
     if (obstacle === needsRoom && this.#mayRepeat) return 'reserving'
-    if (isJoined(this.first)) return 'answered'
+    if (isJoined(this.first) && this.section === undefined) return 'answered'
     if (state === 'snapshot' && obstacle === needsLock) return 'locked'
     if (state === 'snapshot' && obstacle === needsStreaming) return 'streaming'
     if (state === 'locked' && obstacle === needsDisk) return 'dry-run'
@@ -431,8 +464,9 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     if (this.#state === 'fenced') return this.#afterFence()
     if (this.#state === 'reserving') return this.#afterReserving()
     if (this.#state === 'dry-run') return this.#dryRun()
-    // A sliced execution runs only the first request.
-    this.#sections = AtomicSections.none
+    if (obstacle === longSection) this.section = this.#firstSection
+    if (this.section === undefined) this.#sections = AtomicSections.none
+    else this.#begun = this.section.length
     const { output, first } = this
     const isRead = first.kind === 'read'
     const isMiss = obstacle instanceof CacheMiss
@@ -459,7 +493,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
   /** A command without keys, such as the declaration of an index, gets no dry run. */
   get #yieldsLock(): boolean {
     const { keys, keysIn } = this.first.command
-    return (keys ?? keysIn) !== undefined && this.#dryRuns < dryRunsMax
+    return (this.section ?? keys ?? keysIn) !== undefined && this.#dryRuns < dryRunsMax
   }
 
   async #dryRun(): Promise<Reply[]> {
@@ -503,6 +537,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     const isDamaged = outcome?.status === 'rejected' && !(outcome.reason instanceof StoreError)
     // A damaged block fails only the request that needs it. In an atomic section, the next attempt shows which one that is.
     if (isDamaged && !this.#isInSection) throw outcome.reason
+    if (outcome === undefined && this.staysWhole) throw longSection
     this.#begun = 0
     if (isDamaged || outcome === undefined) this.#sections = AtomicSections.none
     else if (outcome.status === 'rejected') throw outcome.reason
@@ -534,7 +569,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
 
   async #afterReserving(): Promise<Reply[]> {
     const { link } = this.caller
-    await link.reservation?.wait()
+    await (link.reservation ?? link.longReplies)?.wait()
     // As in any other wait, a blocking pop takes no element for a client that has left.
     return this.waiting !== undefined && this.first.kind === 'write' && link.isDraining
       ? [unanswered]

@@ -4,8 +4,8 @@
 //
 // 1. A *joined* request runs as a write that stores nothing. It sees the writes before it, and has its reply after their
 //    commit. A batch without writes waits for a read barrier instead, so a joined read is always linearizable.
-// 2. It never runs in a sliced execution. If it is long or fails, or if the store refuses the batch, the job ends before it.
-//    It then runs as the request that it was. The same holds if it needs the disk, except in an atomic section.
+// 2. If it fails, or if the store refuses the batch, the job ends before it. It then runs as the request that it was. The same
+//    holds if it is long or needs the disk, except in an atomic section.
 // 3. If the store refuses an atomic section, its writes get that error, and only its reads run by themselves. If the writes
 //    were tried again, they might succeed after other clients have seen or changed the key.
 // 4. A follower forwards the writes, reads, transactions and messages together, and answers the other requests itself.

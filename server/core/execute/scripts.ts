@@ -1,7 +1,7 @@
 // Runs a Lua script. Its calls pass through `admit` and `execute` like the requests of its user, so a new command works
 // in scripts without code here. A short attempt runs on this thread. A long one runs on the worker thread, unless its
 // compiled form can run in steps. A long transaction chooses for each of its scripts, because a call from the worker
-// thread costs two switches of threads.
+// thread costs two switches of threads. A long section (long-sections.ts) runs only short scripts.
 
 import { CacheMiss, checkHeap } from '../../../lib/internal/base.ts'
 import { type Arguments, acceptsCount, keysOf, spellingOf } from '../../base/protocol/description.ts'
@@ -52,7 +52,11 @@ export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnl
     if (outer.ownership !== undefined) return noCluster
     outer.execution.usedSlots?.note('noCluster', invocation.keys)
   }
-  const { mode } = outer.execution
+  const { mode, isSection } = outer.execution
+  if (isSection) {
+    if (bytes > shortBytesMax) throw tooLong
+    return outer.execution.briefly(() => runShort(new Calls(outer, invocation, isReadOnly), invocation))
+  }
   if (mode !== 'locked' && mode !== 'dry-run' && outer.within === undefined && !isReadOnly) {
     if ((longStreaks.get(invocation.script) ?? 0) >= longStreakMin) throw mode === 'short' ? tooLong : needsLock
   }

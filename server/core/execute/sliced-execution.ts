@@ -1,5 +1,6 @@
 // Sliced execution: runs one request that could not finish synchronously, because it takes long or needs the disk. It
-// runs on a snapshot, in slices of about a millisecond, between which other clients are served.
+// runs on a snapshot, in slices of about a millisecond, between which other clients are served. The requests
+// of a long atomic section (long-sections.ts) share one such execution.
 //
 // It is not known beforehand what the request will do. So it begins in the cheapest mode, which only reads. Its job starts
 // it again in another mode if it needs the write lock, or has to send its reply in chunks (job.ts).
@@ -20,8 +21,8 @@ import { CacheMiss, DiskMiss, noop, type Source, withResolvers } from '../../../
 import { Workspace } from '../../../lib/internal/workspace.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { drainingMsMax } from '../commands/base/caller.ts'
-import { isHeavy, isQuery } from '../commands/base/command.ts'
-import { CommandRefusal, isSteps, type Steps } from '../commands/base/keyspace.ts'
+import { type AdmittedRequest, isHeavy, isQuery } from '../commands/base/command.ts'
+import { CommandRefusal, type Steps } from '../commands/base/keyspace.ts'
 import type { Supervision } from '../lua/scripts.ts'
 import { Conflict, Isolation } from '../store/isolation.ts'
 import { type Commit, underLock } from '../store/long-decisions.ts'
@@ -32,9 +33,9 @@ import { type Snapshot, systemDatabase } from '../store/store.ts'
 import { WriteLock } from '../store/write-lock.ts'
 import { streamedBytesMin } from './database-view.ts'
 import { dryRun, dryRunOn, standInFor } from './dry-run.ts'
-import { errorReplyTo, isRefusedByIndex } from './errors.ts'
 import { Execution, type Runner, retrying } from './execution.ts'
 import { JobRun } from './job-run.ts'
+import { runSection } from './long-sections.ts'
 
 /** The side of a connection that takes replies, and bounds their memory. */
 export interface Output {
@@ -65,7 +66,11 @@ export interface SlicedJob extends Runner {
   readonly sync: boolean
   readonly isRefusable: boolean
   readonly output: Output | undefined
+  /** The requests that run together. Without it, only the first request runs. */
+  readonly section: readonly AdmittedRequest[] | undefined
   leavesWaiters: boolean
+  /** This many requests have run, and are about to be stored. */
+  ran(count: number): void
   /** Has to be called for each miss of the disk outside of the lock. Never rejects. */
   loadAhead(): Promise<void> | undefined
 }
@@ -97,7 +102,8 @@ export function inSlices(job: SlicedJob, use: (execution: SlicedExecution) => Pr
     checkConnected(caller)
     return use(new SlicedExecution(job, supervision, onSend))
   }
-  if (first.command.flags.includes('script')) return caller.server.scripts.supervise(caller.user, first, run)
+  if (job.section === undefined && first.command.flags.includes('script'))
+    return caller.server.scripts.supervise(caller.user, first, run)
   if (!isHeavy(first)) return run()
   const before = calculating
   const { promise, resolve: leave } = withResolvers()
@@ -181,14 +187,20 @@ export class SlicedExecution {
 
   /** The mode `dry-run`. It has no replies. */
   async dryRun(): Promise<Reply[]> {
+    const { section, first } = this.#job
     const run = (source: Source): Promise<Reply[]> => {
       const execution = dryRunOn(source, standInFor(this.#job), 'dry-run')
       execution.flush = async () => {
         if (execution.workspace.bytes > dryRunBytesMax) throw needsDisk
       }
       return this.#drive(execution, function* () {
-        yield* dryRun(execution)
-        yield* execution.endCommand() ?? []
+        for (const request of section ?? [first]) {
+          yield* retrying({ execution }, function* () {
+            yield* dryRun(execution, request)
+            yield* execution.endCommand() ?? []
+          })
+          if (execution.isSliceOver) yield
+        }
         return []
       }).finally(() => execution.workspace.failed(needsDisk))
     }
@@ -259,25 +271,18 @@ export class SlicedExecution {
   }
 
   *#steps(execution: Execution): Steps<Reply[]> {
-    const { caller, first } = this.#job
+    const { first, section } = this.#job
     const { workspace } = execution
-    const run = new JobRun(this.#job, execution, 1)
-    const start = workspace.savepoint()
-    let reply: Reply
-    execution.beginRequest()
-    try {
-      const outcome = run.begin(first)
-      reply = isSteps(outcome) ? yield* outcome : outcome
-      yield* execution.endCommand() ?? []
-    } catch (error) {
-      // The refusal of an index depends on what the request has read, so it is a reply, unless a flush has stored a part.
-      if (!isRefusedByIndex(error) || execution.workspace !== workspace) throw error
-      execution.rollback(start)
-      execution.hits = execution.misses = 0
-      reply = errorReplyTo(first, error, caller)
+    const run = new JobRun(this.#job, execution, section?.length ?? 1)
+    if (section === undefined) {
+      execution.beginRequest()
+      const reply = yield* run.inSlices(first)
+      run.finish(first, reply, execution.workspace === workspace)
+      execution.workspace.markIndexed()
+    } else {
+      yield* runSection(run, section)
+      this.#job.ran(run.replies.length)
     }
-    run.finish(first, reply, execution.workspace === workspace)
-    execution.workspace.markIndexed()
     execution.countLookups()
     run.saveSession()
     this.#job.leavesWaiters = run.mayWakeWaiters && !run.db.isWaiting
@@ -287,6 +292,7 @@ export class SlicedExecution {
   /** Runs the generator of the request to its end, and waits for whatever it yields. */
   async #drive(execution: Execution, begin = () => this.#steps(execution)): Promise<Reply[]> {
     this.#supervision?.signal.throwIfAborted()
+    if (this.#job.section !== undefined) execution.isSection = true
     const steps = retrying({ execution }, () => {
       if (this.#isPartlyStored) throw new Error('The request was interrupted. A part of it is written; check the keys.')
       return begin()

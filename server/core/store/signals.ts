@@ -4,6 +4,8 @@
 
 /** Thrown when a request exceeds the work or the memory of a short attempt. */
 export const tooLong = new Error('The request needs a sliced execution.')
+/** Thrown when the atomic section that begins a job exceeds a short attempt, and has to stay whole. */
+export const longSection = new Error('The atomic section needs a sliced execution.')
 /** Thrown at the first write on a snapshot. */
 export const needsLock = new Error('The request needs the write lock.')
 /** Thrown under the write lock at a read that needs the disk, and when a dry run has written too much. */

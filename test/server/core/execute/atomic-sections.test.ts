@@ -2,18 +2,20 @@
 import { describe, expect, test, vi } from 'vitest'
 import { withResolvers } from '../../../../lib/base/resolvers.ts'
 import { RespCodec } from '../../../../server/base/protocol/resp.ts'
+import { LongReplies } from '../../../../server/cluster/forwarding/long-replies.ts'
 import { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { defaultLimits } from '../../../../server/core/connection/limits.ts'
 import { AtomicSections } from '../../../../server/core/execute/atomic-sections.ts'
 import { Job } from '../../../../server/core/execute/job.ts'
 import { StoreError } from '../../../../server/core/store/store.ts'
+import { WriteLock } from '../../../../server/core/store/write-lock.ts'
 import type { Server } from '../../../../server/start/server.ts'
 import { scratch } from '../../../support/directory.ts'
 import { ServedMembers } from '../../cluster/support/served-members.ts'
 import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
 import { atEnd, databaseStore, served } from '../../support/served.ts'
 import { turns } from '../../support/turns.ts'
-import { Client, encode, isNil, type Value } from './support/client.ts'
+import { Client, encode, isError, isNil, type Value } from './support/client.ts'
 import { ColdKeys } from './support/cold-keys.ts'
 import { commandsOfTest } from './support/commands.ts'
 
@@ -59,7 +61,15 @@ const takings: readonly (readonly [setUp: string, pipeline: string, position: nu
   ['RPUSH k 2 1', 'SORT_RO k, LTRIM k 2 -1', 0, ['*', '$1', '$2']],
   ['SET k v', 'EVAL_RO return(redis.call("get",KEYS[1])) 1 k, DEL k', 0, '$v'],
   ['SET k v', 'CLIENT TRACKING ON NOLOOP, GET k, SET k w, GET b, DEL k, CLIENT TRACKING OFF', 1, '$v'],
-  ['SETRANGE k 199999 v', 'GET k, STRLEN k, DEL k', 1, ':200000']
+  ['SETRANGE k 199999 v', 'GET k, STRLEN k, DEL k', 1, ':200000'],
+  ['SETRANGE k 1999999 v', 'GET k, STRLEN k, DEL k', 1, ':2000000'],
+  ['SET k v', 'TEST.WORK_RO k 6000 0 GET, DEL k', 0, '$v'],
+  ['SET k v', 'GET k, PING, PUBLISH news 1, TIME, NOSUCH, TEST.WORK k 6000 0 DEL', 0, '$v'],
+  ['SET k v', `GET k, ${'TEST.WORK_RO a 900 0 GET, '.repeat(8)}DEL k`, 0, '$v'],
+  ['SET k v', 'INCR a, TEST.WORK k 6000 0 STRLEN, DEL k', 1, ':1'],
+  ['SET k v', 'MULTI, TEST.WORK_RO k 6000 0 GET, EXEC, DEL k', 2, ['*', '$v']],
+  ['SET k v', 'EVAL_RO return(redis.call("get",KEYS[1])) 1 k, TEST.WORK k 6000 0 DEL', 0, '$v'],
+  ['SET k v', 'CLIENT TRACKING ON NOLOOP, TEST.WORK_RO k 6000 0 GET, DEL k, CLIENT TRACKING OFF', 1, '$v']
 ]
 
 describe.each(Object.entries(places))('at %s', (_, start) => {
@@ -75,6 +85,30 @@ describe.each(Object.entries(places))('at %s', (_, start) => {
         const all = await Promise.all(clients.map((ask) => ask(pipeline)))
         const winners = all.filter((replies) => JSON.stringify(replies[position]) === JSON.stringify(reply))
         expect(winners.length, pipeline).toBe(1)
+      }
+    }
+  )
+
+  test.each([0, 100])(
+    'each element of a large collection is taken once, with %i percent cold keys',
+    async (percent) => {
+      const { servers, cold } = await start()
+      const clients = servers.map(clientAt)
+      const control = clientAt(servers[0] as Server)
+      const elements = times(6_000, (i) => `e${i}`)
+      const paired = elements.map((element) => `0 ${element}`)
+      for (const [fill, items, pipeline] of [
+        ['RPUSH', elements, 'LRANGE k 0 2499, LTRIM k 2500 -1'],
+        ['SADD', elements, 'SMEMBERS k, DEL k'],
+        ['SADD', elements, 'SORT k ALPHA, UNLINK k'],
+        ['HSET', elements.map((element) => `${element} 0`), 'HGETALL k, DEL k'],
+        ['ZADD', paired, 'ZRANGE k 0 2499, ZREMRANGEBYRANK k 0 2499']
+      ] as const) {
+        await control(`${fill} k ${items.join(' ')}`)
+        cold.cool(percent)
+        const all = await Promise.all(clients.map((ask) => ask(pipeline)))
+        const taken = all.flatMap(([read]) => read as string[]).filter((item) => item.startsWith('$e'))
+        expect([taken.length, new Set(taken).size, await control('EXISTS k')], pipeline).toEqual([6_000, 6_000, [':0']])
       }
     }
   )
@@ -105,12 +139,17 @@ describe.each(Object.entries(places))('at %s', (_, start) => {
     expect(await taken).toEqual(['$new', '_$', ':1'])
   })
 
-  test('a long request or a failure divides its section, and all requests get their replies', async () => {
+  test('a failure or a long script divides its section, and all requests get their replies', async () => {
     const ask = clientAt((await start()).servers[2] as Server)
     const long = 'TEST.WORK_RO k 6000 0 GET'
     const replies = await ask(`SET k 1, ${long}, INCR k, TEST.FAIL_RO k 7 GET, GET k, TEST.FAIL k 8 INCR, GET k`)
     expect(replies).toEqual(['+OK', '$1', ':2', '-ERR failure 7', '$2', '-ERR failure 8', '$2'])
-    expect(await ask(`${long}, DEL k`)).toEqual(['$2', ':1'])
+    expect(await ask(`TEST.FAIL_RO k 9 GET, ${long}, INCR k`)).toEqual(['-ERR failure 9', '$2', ':3'])
+    expect(await ask(`TEST.FAIL k 9 INCR, ${long}, INCR k`)).toEqual(['-ERR failure 9', '$3', ':4'])
+    const script = 'EVAL for\ti=1,1e7\tdo\tend\treturn(redis.call("incr",KEYS[1])) 1 k'
+    expect(await ask(`INCR k, ${long}, ${script}, GET k`)).toEqual([':5', '$5', ':6', '$6'])
+    expect(await ask(`GET k, MULTI, ${script}, EXEC, GET k`)).toEqual(['$6', '+OK', '+QUEUED', ['*', ':7'], '$7'])
+    expect(await ask(`${script}, DEL k`)).toEqual([':8', ':1'])
   })
 })
 
@@ -126,13 +165,66 @@ test.each([1, 2])(
   }
 )
 
-test('the leader holds few long replies for its followers, and leaves the other reads to them', async () => {
-  const { group, servers } = await cluster(2)
-  const clients = times(30, () => clientAt(servers[0] as Server))
-  await clients[0]?.('SETRANGE long 899999 x')
-  const all = await Promise.all(clients.map((ask) => ask('MGET long n, INCR n')))
-  expect(new Set(all.map(([, count]) => count)).size).toBe(30)
-  expect(group.server(2).statistics.counts.hits).toBeGreaterThan(0)
+test('sections of a follower wait for the memory of their long replies on the leader, and stay whole', async () => {
+  const { servers } = await cluster(2)
+  const asks = times(30, () => clientAt(servers[0] as Server))
+  await asks[0]?.('SETRANGE long 899999 x, SET n 0')
+  const all = await Promise.all(asks.map((ask) => ask('MGET long n, INCR n')))
+  const pairs = all.map(([values, count]) => `${values?.[2]} ${count}`)
+  expect(pairs.toSorted()).toEqual(times(30, (i) => `$${i} :${i + 1}`).toSorted())
+})
+
+describe('a long section', () => {
+  const long = 'TEST.WORK_RO k 6000 0 GET'
+
+  test.each([1, 2])('that the store refuses runs none of its writes at member %i', async (id) => {
+    const ask = clientAt((await cluster(id)).servers[0] as Server)
+    await ask('SET k 1')
+    const { decide } = ClusterMember.prototype
+    using refusing = vi.spyOn(ClusterMember.prototype, 'decide')
+    let error: Error = new StoreError('BUSY', 'The store is busy.')
+    refusing.mockImplementation(function (this: ClusterMember, decision, options) {
+      return decision.workspace === undefined ? decide.call(this, decision, options) : Promise.reject(error)
+    })
+    const busy = '-BUSY The store is busy.'
+    expect(await ask(`${long}, INCR k, DEL k, EXISTS k`)).toEqual(['$1', busy, busy, ':1'])
+    // No write may be repeated if it may be stored.
+    error = new Error('The disk has failed.')
+    expect(await ask(`INCR k, ${long}, INCR k`)).toEqual(times(3, () => '-ERR The disk has failed.'))
+  })
+
+  test('ends where its replies exceed the limit, and no request fails', async () => {
+    const ask = clientAt((await cluster(2)).servers[0] as Server)
+    await ask('SET k 0, SETRANGE big 99999 x')
+    const { shareOf } = LongReplies.prototype
+    using shares = vi.spyOn(LongReplies.prototype, 'shareOf')
+    shares.mockImplementation(function (this: LongReplies, isBacklogged) {
+      return { ...shareOf.call(this, isBacklogged), bytesMax: 250_000 }
+    })
+    using runs = vi.spyOn(Job.prototype, 'ran')
+    const replies = await ask(`INCR k, ${long}, ${'GET big, '.repeat(3)}INCR k`)
+    expect(replies.map((reply) => reply.slice(-2))).toEqual([':1', '$1', '\0x', '\0x', '\0x', ':2'])
+    expect(runs.mock.calls).toEqual([[4]])
+  })
+
+  test('gets the refusal of an index as the reply to one request', async () => {
+    const clients = (await single('interval')).servers.map(clientAt)
+    await clients[0]?.('VARVE.INDEX CREATE mail UNIQUE HASHES, HSET user:1 mail a, SET k v')
+    const pipeline = `${long}, HSET user:2 mail a, DEL k`
+    const all = await Promise.all(clients.map((ask) => ask(pipeline)))
+    expect(all.map(([token]) => token).toSorted()).toEqual(['$v', '_$', '_$'])
+    for (const [, refusal] of all) expect(refusal).toMatch(/^-DUPLICATE/)
+  })
+
+  test.each([
+    ['a bulk load of one key', times(300, (i) => `ZADD z ${times(2, (j) => `${i} ${i}${j}`).join(' ')}`).join(', ')],
+    ['a part of a long pipeline', times(12, () => `${long}, SET k ${'v'.repeat(2_000)}`).join(', ')]
+  ])('takes no lock if it is %s', async (_, pipeline) => {
+    const { servers } = await cluster(1, 2)
+    using locks = vi.spyOn(WriteLock.prototype, 'release')
+    for (const server of servers) expect((await clientAt(server)(pipeline)).filter(isError)).toEqual([])
+    expect(locks).not.toHaveBeenCalled()
+  })
 })
 
 test.each([
@@ -152,23 +244,26 @@ test.each([
   expect(all.map(([token]) => token).toSorted()).toEqual(['$v', '_$', '_$'])
 })
 
-test('sections stay whole during handovers and elections', async () => {
-  const group = await ServedMembers.start(1)
-  const clients = [2, 3].map((id) => clientAt(group.server(id)))
-  for (let round = 0; round < 12; round++) {
-    await group.members.elected()
-    await clients[0]?.('SET k v')
-    const leader = group.members.leader?.id as number
-    const handover = group.view(leader).transferLeadership(String((leader % 3) + 1))
-    await turns(2 * round)
-    const all = await Promise.all(clients.map((ask) => ask('GET k, DEL k')))
-    expect(all.toSorted((one, other) => Number(isNil(one[0])) - Number(isNil(other[0])))).toEqual([
-      ['$v', ':1'],
-      ['_$', ':0']
-    ])
-    await handover
+test.each(['GET k', 'TEST.WORK_RO k 6000 0 GET'])(
+  'a section with %s stays whole during handovers and elections',
+  async (read) => {
+    const group = await ServedMembers.start(1, {}, () => ({ commands }))
+    const clients = [2, 3].map((id) => clientAt(group.server(id)))
+    for (let round = 0; round < 12; round++) {
+      await group.members.elected()
+      await clients[0]?.('SET k v')
+      const leader = group.members.leader?.id as number
+      const handover = group.view(leader).transferLeadership(String((leader % 3) + 1))
+      await turns(2 * round)
+      const all = await Promise.all(clients.map((ask) => ask(`${read}, DEL k`)))
+      expect(all.toSorted((one, other) => Number(isNil(one[0])) - Number(isNil(other[0])))).toEqual([
+        ['$v', ':1'],
+        ['_$', ':0']
+      ])
+      await handover
+    }
   }
-})
+)
 
 test('a section that arrives while no leader is known waits for one as a whole', async () => {
   const { group, servers } = await cluster(2, 3)
