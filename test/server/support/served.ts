@@ -65,7 +65,7 @@ export class FakeClock implements ServerClock {
   }
 
   /** Advances the clock, and calls no timer. */
-  skip(ms: number): void {
+  jump(ms: number): void {
     this.#nowMs += ms
   }
 

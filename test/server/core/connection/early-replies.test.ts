@@ -23,7 +23,7 @@ function slowJobs(clock: FakeClock, jobMs: number): () => number {
   const { decideAll } = Job.prototype
   const deciding = vi.spyOn(Job.prototype, 'decideAll').mockImplementation(function (this: Job, given) {
     jobs++
-    clock.skip(jobMs)
+    clock.jump(jobMs)
     return decideAll.call(this, given)
   })
   atEnd(() => deciding.mockRestore())

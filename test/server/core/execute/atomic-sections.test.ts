@@ -183,8 +183,8 @@ describe('a long section', () => {
     const { decide } = ClusterMember.prototype
     using refusing = vi.spyOn(ClusterMember.prototype, 'decide')
     let error: Error = new StoreError('BUSY', 'The store is busy.')
-    refusing.mockImplementation(function (this: ClusterMember, decision, options) {
-      return decision.workspace === undefined ? decide.call(this, decision, options) : Promise.reject(error)
+    refusing.mockImplementation(function (this: ClusterMember, decision) {
+      return decision.workspace === undefined ? decide.call(this, decision) : Promise.reject(error)
     })
     const busy = '-BUSY The store is busy.'
     expect(await ask(`${long}, INCR k, DEL k, EXISTS k`)).toEqual(['$1', busy, busy, ':1'])
