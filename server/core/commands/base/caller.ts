@@ -38,6 +38,17 @@ export interface Reservation {
   release(): void
 }
 
+/** The leader's memory for the long replies to the atomic sections of one forwarded message. */
+export interface LongReplyShare {
+  /** Longer replies are never admitted. */
+  readonly bytesMax: number
+  /** Sets its size. Returns false if there is no room. */
+  admit(bytes: number): boolean
+  /** Resolves when the size that was refused last is admitted. */
+  wait(): Promise<void>
+  release(): void
+}
+
 /** The connection over which a caller is reached. */
 export interface Link {
   readonly language: 'line' | 'resp'
@@ -66,8 +77,9 @@ export interface Link {
   /** The server sends nothing more, although the client may not have closed its side yet. */
   readonly hasEnded: boolean
   readonly reservation?: Reservation
-  /** Whether the reads of an atomic section may have long replies of this size. Only the client of another member has it. */
-  admitsLongReply?: ((bytes: number) => boolean) | undefined
+  /** Only the client of another member has these two. @see ForwardOptions */
+  longReplies?: LongReplyShare | undefined
+  isInShortPipeline?: boolean | undefined
   /** The next requests that have arrived behind the running ones. They are not taken. */
   upcoming?(countMax: number): readonly CommandRequest[]
   /** The first `count` requests of a job have run in the store's queue. Their batch is not durable yet. */
@@ -340,18 +352,31 @@ export interface ForwardedRequest extends CommandRequest {
   readonly queued?: readonly CommandRequest[]
 }
 
+/** They travel with the requests. A leader of varve 0.8.0 or earlier ignores them. */
+export interface ForwardOptions {
+  /** The requests belong to a pipeline that fits into one chunk of input, so its atomic sections may be long. */
+  readonly isInShortPipeline?: boolean | undefined
+  /** If the requests take long, the leader may execute and answer only the first ones. */
+  readonly mayEndEarly?: boolean | undefined
+}
+
 export interface Forwarding {
   /** Whether this member does not lead, and forwards the writes of such a connection. */
   isNeededFor(caller: Caller): boolean
-  /** Returns one reply for each request, in order. Never rejects. */
-  forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]>
+  /** Returns one reply for each request, in order, unless `mayEndEarly` is set. Never rejects. */
+  forward(requests: readonly CommandRequest[], caller: Caller, options?: ForwardOptions): Promise<readonly Reply[]>
   /** False if the leader is known not to execute mixed groups (execute/mixed-groups.ts). */
   readonly takesMixedGroups: boolean
   /**
    * Returns the replies to the first requests, which may be none. The others have not run. If the first reply is a refusal,
    * none has. With `isAtomic` it waits for a leader, as `forward` does. Never rejects.
    */
-  forwardMixed(requests: readonly ForwardedRequest[], caller: Caller, isAtomic: boolean): Promise<readonly Reply[]>
+  forwardMixed(
+    requests: readonly ForwardedRequest[],
+    caller: Caller,
+    isAtomic: boolean,
+    isInShortPipeline?: boolean
+  ): Promise<readonly Reply[]>
   /** Executes a write that may block, at whichever member leads. Never rejects. */
   wait(request: ObservedRequest, caller: Caller): Promise<Reply>
   /** Executes a command that has `acrossShards`, in a sharded cluster. Never rejects. */
