@@ -238,6 +238,15 @@ export class DecisionQueue {
     }
   }
 
+  /** Like `idle`, but it also waits for the owner of the write lock, and for the calls behind it. */
+  async idleAndUnlocked(): Promise<void> {
+    for (;;) {
+      await this.idle()
+      if (this.#lock?.isReleased !== false) return
+      await this.#lock.after(async () => {}, false)
+    }
+  }
+
   #take(lock: WriteLock | undefined): void {
     this.#lock = lock
     const onRelease = this.isLocked ? this.#onLock?.() : undefined

@@ -176,7 +176,7 @@ export class LeaderWrites {
 
   /** Resolves once the accepted calls are answered. */
   async idle(): Promise<void> {
-    await this.#queue.idle()
+    await this.#queue.idleAndUnlocked()
     // Writes to the system space do not pass through the queue.
     if (this.#leadership.isReady && this.#proposed > this.#applied)
       await this.#proposals.wait(this.#proposed).catch(() => undefined)

@@ -265,6 +265,19 @@ test.each(['GET k', 'TEST.WORK_RO k 6000 0 GET'])(
   }
 )
 
+test('no long section of the leader fails in a handover, whether it holds the write lock or waits for it', async () => {
+  const { group } = await cluster()
+  for (let round = 0; round < 12; round++) {
+    const id = (round % 3) + 1
+    const asks = times(3, () => clientAt(group.server(id)))
+    const all = Promise.all(asks.map((ask) => ask(`INCR k${round}, TEST.WORK_RO k${round} 12000 0 GET`)))
+    while (!group.members.store(id).isLocked) await turns(1)
+    await turns(2 * round)
+    await group.view(id).transferLeadership(String((id % 3) + 1))
+    expect((await all).toSorted()).toEqual(times(3, (i) => [`:${i + 1}`, `$${i + 1}`]))
+  }
+})
+
 test('a section that arrives while no leader is known waits for one as a whole', async () => {
   const { group, servers } = await cluster(2, 3)
   const clients = servers.map(clientAt)
