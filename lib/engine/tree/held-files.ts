@@ -6,6 +6,8 @@
 //   unseen     Another process has the files open, or the file system has a snapshot of them. Nothing shows that in
 //              advance. So the *capacity*, which is the free space plus the size of the directory, is measured around
 //              each removal. The files are held if it drops, and until it has risen again.
+//              Another program that takes the returned space looks the same. So such a holder is in doubt after a
+//              minute, and is later forgotten. The next merge then shows whether it is there.
 //
 // A holder has all tables of some version. So the held tables of the present version are those up to some number.
 
@@ -51,6 +53,8 @@ interface Capacity {
 
 /** Another program may have taken the space that a removal has freed. So after this time, a merge may try again. */
 const trustedMs = 60_000
+/** After this time, a merge may try with all the room. A real holder keeps that room, so each further time is longer. */
+const remembered = { firstMs: 5 * 60_000, growth: 4 } as const
 
 const sizeOf = (stats: Iterable<Stat | undefined>): number =>
   [...stats].reduce((sum, stat) => sum + (stat?.allocatedBytes ?? 0), 0)
@@ -63,6 +67,7 @@ export class HeldFiles {
   #linked: readonly TableFile[] = []
   #iteratorBytes = 0
   #loss: Loss | undefined
+  #rememberedMs: number = remembered.firstMs
 
   constructor(context: HeldFilesContext) {
     this.#context = context
@@ -148,7 +153,7 @@ export class HeldFiles {
     const bytes = Math.min(removedBytes, before.least - after.most)
     const loss = this.#loss
     if (bytes <= removedBytes / 2) {
-      if (numbers.every((number) => number <= (loss?.numbers.proven ?? 0))) this.#loss = undefined
+      if (numbers.every((number) => number <= (loss?.numbers.proven ?? 0))) this.#endLoss()
       return
     }
     const linkedBytes = sizeOf(stats.filter((stat) => stat !== undefined && stat.links > 1))
@@ -163,7 +168,12 @@ export class HeldFiles {
   }
 
   #endLossIfReturned({ most }: Capacity): void {
-    if (this.#loss !== undefined && most - this.#loss.capacityBytes >= this.#loss.bytes / 2) this.#loss = undefined
+    if (this.#loss !== undefined && most - this.#loss.capacityBytes >= this.#loss.bytes / 2) this.#endLoss()
+  }
+
+  #endLoss(): void {
+    this.#loss = undefined
+    this.#rememberedMs = remembered.firstMs
   }
 
   /** Looks for holders that have come or gone. */
@@ -174,7 +184,7 @@ export class HeldFiles {
     }
     this.#linked = []
     this.#iteratorBytes = 0
-    this.#loss = undefined
+    this.#endLoss()
   }
 
   *#renew(): Task<void> {
@@ -183,6 +193,10 @@ export class HeldFiles {
     this.#iteratorBytes = sizeOf(yield* this.#statAll(used.map(([number]) => tableName(number))))
     const capacity = this.#loss && (yield* this.#measureCapacity())
     if (capacity !== undefined) this.#endLossIfReturned(capacity)
+    if (this.#unseen !== undefined && timers.monotonicMs() - this.#unseen.timeMs >= this.#rememberedMs) {
+      this.#loss = undefined
+      this.#rememberedMs *= remembered.growth
+    }
   }
 
   // A binary search that begins with the oldest table, because usually none is linked.

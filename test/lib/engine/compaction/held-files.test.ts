@@ -161,15 +161,31 @@ test('a reader that stays for minutes leaves half of the reserve too', async () 
   await machine.run(db.close())
 })
 
-test('merges go on although another program has taken the space that a reader has returned', async () => {
-  const { machine, db, freeBytes, grow, thin } = await full(1000, { tableBytes: 32 << 10 })
+test('a reader that is forgotten is found again, and deletes keep their room', async () => {
+  const { machine, db, freeBytes, thin } = await full()
   const release = await machine.run(reader(machine, db))
-  for (const from of [0, 1]) await thin(from)
+  for (const from of [0, 1, 2]) await thin(from)
+  for (let i = 0; i < 6; i++) await machine.sleep(60_000)
+  expect(freeBytes()).toBeGreaterThan(0.75 * reserveBytes)
+  expect((await failureOf(() => machine.run(db.put('new', '1')))).message).toMatch(/reader/)
+  await machine.run(release())
+  await machine.sleep(20_000)
+  await machine.run(db.put('new', '1'))
+  await machine.run(db.close())
+})
+
+test.each([
+  { tableBytes: 32 << 10, minutes: 2 },
+  { tableBytes: 64 << 10, minutes: 6 }
+])('tables of $tableBytes bytes are merged although another program took the space of a reader', async (row) => {
+  const { machine, db, freeBytes, grow, thin } = await full(1000, { tableBytes: row.tableBytes })
+  const release = await machine.run(reader(machine, db))
+  for (const from of [0, 1, 2]) await thin(from)
   await machine.sleep(5000)
   const before = freeBytes()
   await machine.run(release())
   grow(before - freeBytes())
-  await machine.sleep(90_000)
+  for (let i = 0; i < row.minutes; i++) await machine.sleep(60_000)
   await machine.run(db.put('new', '1'))
   await machine.run(db.close())
 })
