@@ -158,9 +158,12 @@ export class HeldFiles {
     }
     const linkedBytes = sizeOf(stats.filter((stat) => stat !== undefined && stat.links > 1))
     const suspected = lastNumberOf(this.#context.tree.version.levels)
+    // Some file systems return the space of removed files bit by bit.
+    const returnedBytes = Math.max(0, before.least - (loss?.capacityBytes ?? before.least))
+    const leftOf = (lostBytes = 0): number => Math.max(0, lostBytes - returnedBytes)
     this.#loss = {
-      bytes: (loss?.bytes ?? 0) + bytes,
-      unseenBytes: (loss?.unseenBytes ?? 0) + Math.max(0, bytes - linkedBytes),
+      bytes: leftOf(loss?.bytes) + bytes,
+      unseenBytes: leftOf(loss?.unseenBytes) + Math.max(0, bytes - linkedBytes),
       capacityBytes: after.most,
       numbers: { proven: Math.max(loss?.numbers.proven ?? 0, Math.min(...numbers)), suspected },
       timeMs: timers.monotonicMs()

@@ -49,3 +49,16 @@ test('a holder that only a measurement shows is forgotten, and later each time',
   await startTask(held.renew())
   expect(await minutesRemembered()).toBe(5)
 })
+
+test('space that returns bit by bit between further removals leaves no holder', async () => {
+  const { held, space, remove } = watched()
+  await remove(1000)
+  for (let i = 0; i < 10; i++) {
+    space.freeBytes += 100
+    await remove(100)
+  }
+  expect(held.bytes).toBe(1000)
+  space.freeBytes += 1000
+  await startTask(held.renew())
+  expect(held.hasHolder).toBe(false)
+})
