@@ -150,12 +150,13 @@ void EpollReactor::Handle(uint32_t number, uint32_t events, Output* output) {
   if (connection.is_reading() && (has_failed || (events & EPOLLIN) != 0)) {
     const size_t before = output->result.bytes;
     if (!Read(number, output)) return;
-    // The end comes with the last bytes, so that no pop is made for a client that has left.
     const size_t count = output->result.bytes - before;
-    // A Unix socket reports a plain close with EPOLLHUP, which the next poll turns into kGone.
-    const bool has_ended = (events & (EPOLLRDHUP | EPOLLERR)) == EPOLLRDHUP;
-    if (has_ended && count > 0 && count < kReadMin) {
-      if (Read(number, output)) connection.Watch(&epoll_);
+    if (count > 0 && (has_failed || (events & EPOLLRDHUP) != 0)) {
+      // The end comes with the last bytes, so that no later request overtakes their writes, and no
+      // pop is made for a client that has left. A Unix socket reports a plain close with EPOLLHUP,
+      // which the next poll turns into kGone.
+      if (count == kReadMax) output->result.is_full = true;
+      if (count == kReadMax || Read(number, output)) connection.Watch(&epoll_);
       return;
     }
   }
@@ -205,6 +206,8 @@ bool EpollReactor::AcceptSome(Output* output) {
     const int fd = listener_.Accept();
     if (fd >= 0 && Add(fd, &number)) {
       output->Add(number, EventKind::kAccepted, 0);
+      // Its client may already have written and closed, before another one's request of this poll.
+      output->result.is_full = true;
       continue;
     }
     const int error = errno;

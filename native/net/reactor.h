@@ -7,6 +7,7 @@
 //    socket is writable again.
 // 2. One Poll reads each connection at most once, and starts with the connection that found the
 //    buffer full the last time. So a client that sends without pause does not starve the others.
+//    A close or reset behind the bytes is reported with them, or the result has is_full.
 // 3. The number of a connection is reused only after Close. Each connection needs exactly one
 //    Close, also after kGone.
 // 4. Events that do not fit into one Poll are not lost: the next Poll reports them.
@@ -73,7 +74,7 @@ class Reactor {
   struct PollResult {
     size_t events = 0;
     size_t bytes = 0;
-    bool is_full = false;  // events or bytes had no more room, so more may be waiting
+    bool is_full = false;  // more may be waiting, which belongs to the same turn of the owner
   };
   virtual PollResult Poll(char* buffer, size_t size, Event* events, size_t events_max) = 0;
 

@@ -2,7 +2,7 @@
 // listeners, also with none. The owner of the store closes it after `stop()`.
 
 import { randomBytes } from 'node:crypto'
-import type { Socket } from 'node:net'
+import { Socket } from 'node:net'
 import { version } from '../base/config/version.ts'
 import { bareHost } from '../base/net/addresses.ts'
 import { type ServerClock, systemClock } from '../base/net/clock.ts'
@@ -457,6 +457,7 @@ export class Server {
       id,
       socketPath,
       identity,
+      reportsEndLate: socket instanceof Socket,
       isOnClusterPort: this.#clusterListener !== undefined && socket.localPort === this.cluster?.ports.own,
       limits: this.#limits,
       server: this.#view,

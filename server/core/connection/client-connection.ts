@@ -15,6 +15,7 @@
 import { assert } from '../../../lib/internal/base.ts'
 import { endpointText } from '../../base/net/addresses.ts'
 import { type Connection, endAndLinger } from '../../base/net/connection.ts'
+import { lateEnds } from '../../base/net/late-ends.ts'
 import { type Servable, turn } from '../../base/net/turn.ts'
 import type { CommandRequest } from '../../base/protocol/description.ts'
 import { errorReply, type Reply, sizeOf } from '../../base/protocol/reply.ts'
@@ -44,6 +45,8 @@ export interface ConnectionContext {
   readonly isOnClusterPort: boolean
   readonly socketPath: string | undefined
   readonly identity?: Identity | undefined
+  /** The socket is one of Node.js (late-ends.ts). */
+  readonly reportsEndLate?: boolean
   readonly limits: Limits
   readonly memory: Memory
   /** Reports an internal error of the server; the affected connection is closed. */
@@ -90,6 +93,8 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   /** Decoded requests, not all of them answered. */
   #requests: Requests | undefined
   #isServing = false
+  /** Its first requests have not begun. They may be a login, so they run even if a reset has arrived with them. */
+  #isBeginning = false
   /** Its undecoded input waits for memory, as if it were still in the socket. */
   #isWithheld = false
   /** Ends the same wait after a close, during which the connection goes on serving to keep the order of its writes. */
@@ -164,7 +169,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
 
   get goesOn(): boolean {
     if (this.#stage >= stages.closing) return false
-    return !this.#socket.destroyed || (!this.isCutOff && this.caller.isAuthenticated)
+    return !this.#socket.destroyed || (!this.isCutOff && (this.caller.isAuthenticated || this.#isBeginning))
   }
 
   /** Unlike `goesOn`, it does not depend on a login, which may be running. */
@@ -386,11 +391,14 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
 
   serve(): void {
     this.resume()
+    this.#isBeginning = false
   }
 
   #receive(chunk: Buffer): void {
     if (this.#stage === stages.ended) return
     this.#isActive = true
+    const { reportsEndLate } = this.#context
+    if (reportsEndLate) lateEnds.received(this)
     this.#order.received()
     this.#delay?.received()
     const { counts } = this.#context.server.statistics
@@ -407,7 +415,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       return
     }
     this.#reader.push(chunk)
-    if (!this.#isServing) this.#beginServing()
+    if (!this.#isServing) this.#beginServing(reportsEndLate)
     else if (!this.#readsAhead) this.#socket.pause()
     // Several reads may come before the connection is served.
     if (!isShort && this.#context.memory.lacksInput(this)) {
@@ -424,10 +432,16 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     return undecodedBytes < joinedBytesMax && server.store.isAlwaysSynced === true && memory.mayJoinChunks
   }
 
-  #beginServing(): void {
+  #beginServing(awaitsEnds = false): void {
     this.#isWithheld = false
-    this.#isServing = true
-    turn.serve(this)
+    this.#isServing = this.#isBeginning = true
+    if (!awaitsEnds) turn.serve(this)
+    else {
+      lateEnds.whenKnown(() => {
+        this.#order.received()
+        turn.serve(this)
+      })
+    }
   }
 
   /** Takes the replies that serving has waited for, and goes on until it has to wait again or all input is answered. */
