@@ -1,7 +1,6 @@
 // The defaults of the server that follow its machine: the number of I/O threads, and that of connections.
 import { availableParallelism } from 'node:os'
-import { getHeapStatistics } from 'node:v8'
-import { availableMemoryBytes, fileTextOf } from '../../../lib/internal/base.ts'
+import { availableMemoryBytes, fileTextOf, heapBytesMax } from '../../../lib/internal/base.ts'
 
 const ioThreadsMax = 8
 
@@ -32,7 +31,11 @@ export function quotaCores(read: (path: string) => string = fileTextOf): number 
 export const connectionsDefault = { least: 1_000, most: 10_000 } as const
 /** An idle connection takes far less, but a busy one has buffers, and the data needs most of the memory. */
 const memoryBytesPerConnection = 256 << 10
-const heapBytesPerConnection = 32 << 10
+/**
+ * A connection takes 5 KiB, or 10 with TLS, and up to 15 more for the requests that never wait (core/connection/request-reader.ts).
+ * The other half of the heap is left to the requests that are counted, and to the server itself.
+ */
+const heapBytesPerConnection = 48 << 10
 /** For the log, backups, the links to other members, the HTTP port, and the clients that are being refused. */
 const otherDescriptors = 700
 
@@ -45,6 +48,7 @@ export function descriptorLimit(): number | undefined {
 interface Resources {
   readonly descriptors: number | undefined
   readonly memoryBytes: number
+  readonly heapBytes?: number
 }
 
 /** The settings that take descriptors too. */
@@ -53,17 +57,20 @@ interface Sharing {
   readonly http?: { readonly rest?: boolean | undefined }
 }
 
-function resources(): Resources {
-  const byHeap = (getHeapStatistics().heap_size_limit / heapBytesPerConnection) * memoryBytesPerConnection
-  return { descriptors: descriptorLimit(), memoryBytes: Math.min(availableMemoryBytes(), byHeap) }
-}
+const resources = (): Resources => ({
+  descriptors: descriptorLimit(),
+  memoryBytes: availableMemoryBytes(),
+  heapBytes: heapBytesMax()
+})
 
 /** The default of `limits.connections`. */
-export function connectionsFor({ storage, http }: Sharing, { descriptors = 0, memoryBytes } = resources()): number {
+export function connectionsFor({ storage, http }: Sharing, machine = resources()): number {
+  const { descriptors = 0, memoryBytes, heapBytes = Number.POSITIVE_INFINITY } = machine
   // The pool of tables takes half of the descriptors, unless it is told otherwise.
   const left = storage?.openFilesMax === undefined ? descriptors / 2 : descriptors - storage.openFilesMax
-  // Redis over HTTP may keep as many idle sockets open as there are connections.
-  const byDescriptors = (left - otherDescriptors) / (http?.rest === true ? 2 : 1)
+  // Redis over HTTP may keep as many idle sockets open as there are connections, and its requests take more heap.
+  const weight = http?.rest === true ? 2 : 1
+  const fitting = Math.min(left - otherDescriptors, heapBytes / heapBytesPerConnection) / weight
   const { least, most } = connectionsDefault
-  return Math.max(least, Math.floor(Math.min(most, byDescriptors, memoryBytes / memoryBytesPerConnection)))
+  return Math.max(least, Math.floor(Math.min(most, fitting, memoryBytes / memoryBytesPerConnection)))
 }

@@ -476,7 +476,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
         return undefined
       }
       assert(this.#writer.isEmpty, 'input is decoded before all replies are encoded')
-      if (this.inputBytes > 0 && this.hasInput && !this.#reader.mayDecode(this.isDraining)) return this.#withhold()
+      if (this.hasInput && !this.#reader.mayDecode(this.isDraining)) return this.#withhold()
       const delay = this.#delay !== undefined && this.hasInput ? this.#delay.begin(this.#hasRoomInChunk) : undefined
       if (delay !== undefined) return delay
       this.#requests = this.#reader.next()
@@ -624,6 +624,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   #finishIfClosed(): void {
     if (!this.#socket.destroyed || this.#isServing) return
     this.caller.leave()
+    this.#reader.end()
     this.#context.memory.forget(this)
     this.#resolveClosed()
   }

@@ -4,6 +4,7 @@
 //    A long request that has arrived is *running* until its chunk is answered. Running requests have their own total with the
 //    same limit, because the server frees them without the help of a client. Above it, one further request may arrive and run.
 //    A long transaction is treated as one request. The heap that decoded requests take has a further limit.
+//    Short pipelines have their own total of that size. Above it they wait undecoded, because to divide one would end its atomicity.
 // 2. The requests of a client that does not read wait as input. When that is used up they run, and their replies wait,
 //    up to `outputBytesTotalMax`.
 // 3. Above that, clients get long replies one at a time. A command *reserves* the memory of its long reply. If there is
@@ -63,6 +64,8 @@ const lookupsMax = 32
 export const inputBytesMin: number = 16 * 2 ** 10
 /** A shorter request usually arrives in one read, and then does not wait for those that are still arriving. */
 export const longRequestBytes: number = 64 * 2 ** 10
+/** Decoded requests with less heap count as a short pipeline. */
+export const longDecodedBytes: number = 64 * 2 ** 10
 const moderateBytesMax = 256 * 2 ** 10
 /** The replies that may wait for a late client while there is room for its input. */
 const lateBytesMax = 32 * 2 ** 20
@@ -90,7 +93,12 @@ export class Memory {
   inputBytes = 0
   runningBytes = 0
   decodedBytes = 0
+  pipelineBytes = 0
   outputBytes = 0
+  /** The size of the open transactions that are too short to count as input. */
+  queuedBytes = 0
+  /** The largest input and output of a connection since their reader has reset them. */
+  readonly peaks = { inputBytes: 0, outputBytes: 0 }
   readonly #reserved = new Map<Holder, Reserved>()
   /** Those of writes have their own total, so that a slow commit does not delay reads. */
   readonly #reservedBytes = { reads: 0, writes: 0 }
@@ -100,6 +108,8 @@ export class Memory {
   readonly #waiting: Waiter[] = []
   /** The connections that are not read for lack of memory. */
   readonly #paused = new Set<Holder>()
+  /** The connections that wait for the room of short pipelines, in order. */
+  readonly #nextPipelines = new Set<Holder>()
   /** The connections that had undecoded input when it ended, in the order of their closes. */
   readonly #closing = new Set<Holder>()
   #isResumePlanned = false
@@ -130,11 +140,22 @@ export class Memory {
     this.#holders = holders
   }
 
+  get totalBytes(): number {
+    const { inputBytes, runningBytes, decodedBytes, pipelineBytes, queuedBytes, outputBytes } = this
+    return inputBytes + runningBytes + decodedBytes + pipelineBytes + queuedBytes + outputBytes
+  }
+
+  /** Adds to `queuedBytes`; a negative number subtracts. */
+  queued(bytes: number): void {
+    this.queuedBytes += bytes
+  }
+
   /** Sets the size of a connection's undecoded input and unfinished request. */
   input(holder: Holder, bytes: number): void {
     const wasFull = this.inputBytes >= this.#limits.inputBytesTotalMax
     this.inputBytes += bytes - holder.inputBytes
     holder.inputBytes = bytes
+    if (bytes > this.peaks.inputBytes) this.peaks.inputBytes = bytes
     if (wasFull && this.#hasInputRoom) this.#planResume()
   }
 
@@ -159,14 +180,32 @@ export class Memory {
   /** Sets the heap that a connection's decoded requests take. */
   decoded(holder: Holder, bytes: number): void {
     const wasFull = !this.#hasHeapRoom
-    this.decodedBytes += bytes - holder.decodedBytes
+    if (holder.decodedBytes < longDecodedBytes) this.pipelineBytes -= holder.decodedBytes
+    else this.decodedBytes -= holder.decodedBytes
+    if (bytes < longDecodedBytes) this.pipelineBytes += bytes
+    else this.decodedBytes += bytes
     holder.decodedBytes = bytes
-    if (wasFull && this.#hasHeapRoom) this.#planResume()
+    if ((wasFull && this.#hasHeapRoom) || (this.#nextPipelines.size > 0 && this.hasPipelineRoom)) this.#planResume()
   }
 
   /** A running request takes several times the heap of its arguments. */
+  get #heapBytesMax(): number {
+    return Math.min(this.#limits.inputBytesTotalMax, clientHeapBytesMax / 4)
+  }
+
   get #hasHeapRoom(): boolean {
-    return this.decodedBytes < Math.min(this.#limits.inputBytesTotalMax, clientHeapBytesMax / 4)
+    return this.decodedBytes < this.#heapBytesMax
+  }
+
+  get hasPipelineRoom(): boolean {
+    return this.pipelineBytes < this.#heapBytesMax
+  }
+
+  /** Whether the connection may decode more than a few requests. After a refusal, `regulate` is called later. */
+  mayDecodePipeline(holder: Holder, isClosing: boolean): boolean {
+    if (this.hasPipelineRoom || this.#overInput === holder || (isClosing && this.#isOldestClosing(holder))) return true
+    this.#nextPipelines.add(holder)
+    return false
   }
 
   /** Whether the connection has to decode its input in small steps. */
@@ -228,14 +267,18 @@ export class Memory {
     if (this.#closing.delete(holder) && this.#closing.size > 0) this.#planResume()
   }
 
-  /** `mayDecode` for many arguments after `beginClosing`. The oldest always may, because running requests can wait for its writes. */
+  /** `mayDecode` for many arguments after `beginClosing`. */
   mayDecodeClosing(holder: Holder): boolean {
-    if (!this.lacksHeap(holder)) return true
+    if (!this.lacksHeap(holder) || this.#isOldestClosing(holder)) return true
+    this.#paused.add(holder)
+    return false
+  }
+
+  /** The oldest may always decode, because running requests can wait for its writes. */
+  #isOldestClosing(holder: Holder): boolean {
     for (const other of this.#closing) {
       if (other === holder) break
-      if (other.isBlocked || other.isOpenEnded) continue
-      this.#paused.add(holder)
-      return false
+      if (!other.isBlocked && !other.isOpenEnded) return false
     }
     return true
   }
@@ -342,6 +385,7 @@ export class Memory {
     const held = Math.max(0, holder.outputBytes + bytes)
     this.outputBytes += held - holder.outputBytes
     holder.outputBytes = held
+    if (held > this.peaks.outputBytes) this.peaks.outputBytes = held
     if (held === 0 && (this.#overOutput === holder || this.#moderateOutput.size > 0)) this.#allSent(holder)
     if (bytes < 0 && this.#waiting.length > 0) this.#admitWaiting()
     else if (this.outputBytes > this.#relieveAbove) this.#relieveOutput()
@@ -350,6 +394,7 @@ export class Memory {
   /** Removes a closed connection from the totals. Its running request counts until `endRunning`. */
   forget(holder: Holder): void {
     this.#paused.delete(holder)
+    this.#nextPipelines.delete(holder)
     this.requestArrived(holder)
     this.endClosing(holder)
     this.input(holder, 0)
@@ -370,11 +415,12 @@ export class Memory {
   }
 
   #planResume(): void {
-    if (this.#paused.size === 0 || this.#isResumePlanned) return
+    if (this.#paused.size + this.#nextPipelines.size === 0 || this.#isResumePlanned) return
     this.#isResumePlanned = true
     setImmediate(() => {
-      const paused = largestFirst(this.#paused, totalOf)
+      const paused = [...this.#nextPipelines, ...largestFirst(this.#paused, totalOf)]
       this.#isResumePlanned = false
+      this.#nextPipelines.clear()
       this.#paused.clear()
       for (const holder of paused) holder.regulate()
     })

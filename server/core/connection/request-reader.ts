@@ -15,7 +15,7 @@ import { joinedSets } from '../../base/protocol/resp-bursts.ts'
 import type { Caller, Transaction } from '../commands/base/caller.ts'
 import { ByteQueue } from './byte-queue.ts'
 import { earlyLimits, joinedBytesMax, type Limits } from './limits.ts'
-import { type Holder, inputBytesMin, longRequestBytes, type Memory } from './memory.ts'
+import { type Holder, inputBytesMin, longDecodedBytes, longRequestBytes, type Memory } from './memory.ts'
 import { Requests } from './requests.ts'
 import { TextInput } from './text-input.ts'
 
@@ -26,8 +26,10 @@ const peekedLineBytesMax = 4 * 2 ** 20
 const smallChunkBytes = 2 ** 10
 /** The approximate heap of a request without its arguments. */
 const requestHeapBytes = 200
-/** A request with less heap never waits for more. Decoded requests count from twice that. */
-const heapBytesMin = 32 * 2 ** 10
+/** A request with less heap never waits for more. */
+const heapBytesMin = longDecodedBytes / 2
+/** Decoded requests with less heap do not count, and this much input never waits for heap. Both belong to the cost of a connection. */
+const freeOfCharge = { heapBytes: 2 * 2 ** 10, inputBytes: 512 } as const
 /** A transaction that was read for so long stops counting, because its client may keep it open for any time. */
 const transactionTicksMax = 3
 /** The heap of the requests in joined chunks. It keeps their arguments below the number that a follower forwards at once. */
@@ -40,6 +42,9 @@ type InputMemory = Pick<
   | 'lacksHeap'
   | 'mayDecode'
   | 'mayDecodeClosing'
+  | 'mayDecodePipeline'
+  | 'hasPipelineRoom'
+  | 'queued'
   | 'beginRunning'
   | 'requestArrived'
   | 'mayJoinChunks'
@@ -50,6 +55,9 @@ const uncounted: InputMemory = {
   lacksHeap: () => false,
   mayDecode: () => true,
   mayDecodeClosing: () => true,
+  mayDecodePipeline: () => true,
+  hasPipelineRoom: true,
+  queued: noop,
   beginRunning: noop,
   requestArrived: noop,
   mayJoinChunks: false
@@ -84,6 +92,8 @@ export class RequestReader {
   /** The size of the transaction if it is long, and its heap if it counts at all. */
   #queuedBytes = 0
   #queuedHeapBytes = 0
+  /** The rest of the transaction's size, which is only reported. */
+  #reportedBytes = 0
   #transactionTicks = 0
   /** The last chunk was full, or continued a request of such a chunk. */
   #isInLongPipeline = false
@@ -154,8 +164,19 @@ export class RequestReader {
         if (transaction.bytes >= longRequestBytes) this.#queuedBytes = transaction.bytes
       }
     }
+    this.#report((transaction?.bytes ?? 0) - this.#queuedBytes)
     if (hasCounted || this.#queuedHeapBytes > 0) this.#account()
     if (hasCounted && this.#queuedHeapBytes === 0) this.#memory.requestArrived(this.#holder)
+  }
+
+  /** The connection has closed. Idempotent. */
+  end(): void {
+    this.#report(0)
+  }
+
+  #report(bytes: number): void {
+    this.#memory.queued(bytes - this.#reportedBytes)
+    this.#reportedBytes = bytes
   }
 
   /** Has to be called once a second while the server waits for the client. */
@@ -245,8 +266,13 @@ export class RequestReader {
     return this.#decode(chunk as Buffer, isEarly, only)
   }
 
-  /** Whether there is memory for the rest of its request. All decoded requests have to be answered. */
+  /** Whether there is memory for its next chunk, and for the rest of its request. All decoded requests have to be answered. */
   mayDecode(isClosing: boolean): boolean {
+    if (this.#inbox.bytes > freeOfCharge.inputBytes && !this.#memory.hasPipelineRoom) {
+      this.forgetChunk()
+      if (!this.#memory.mayDecodePipeline(this.#holder, isClosing)) return false
+    }
+    if (this.#holder.inputBytes === 0) return true
     const bytes = this.requestBytesMin
     const hasManyArguments = this.#unfinishedHeapBytes + this.#queuedHeapBytes >= heapBytesMin
     if (bytes < inputBytesMin && !hasManyArguments) return true
@@ -319,7 +345,9 @@ export class RequestReader {
     const held = this.#unfinishedBytes + this.#queuedBytes + this.#inbox.bytes
     if (held !== holder.inputBytes) this.#memory.input(holder, held)
     const heapBytes = this.#unfinishedHeapBytes + this.#queuedHeapBytes + this.#chunkHeapBytes
-    const decoded = heapBytes < 2 * heapBytesMin ? 0 : heapBytes
+    // An unfinished request is no part of a short pipeline, because it would wait for the memory that it holds.
+    const pipelineBytes = this.#chunkHeapBytes < freeOfCharge.heapBytes ? 0 : this.#chunkHeapBytes
+    const decoded = heapBytes < longDecodedBytes ? pipelineBytes : heapBytes
     if (decoded !== holder.decodedBytes) this.#memory.decoded(holder, decoded)
   }
 

@@ -1,5 +1,6 @@
 // A client writes, closes, and sends a newer write on another connection, all before the server reads any of it. Client and
 // server share the event loop, so the server stands still while the test does not await.
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
@@ -71,15 +72,31 @@ onLinux.for<[Ending, Transport]>([
   expect(await newer.ask('GET ran')).toBe(`$1\r\n${writes.length}\r\n`)
 })
 
-onLinux.for<Transport>(['TCP', 'TLS'])('a login and a write run if a reset arrives with them over %s', async (transport) => {
-  const users = new Users()
-  await users.seed('default', Buffer.from('secret'))
-  const { server, dial } = await start(transport, users)
-  const [old, other] = [await dial(), await dial()]
-  await other.ask('AUTH secret')
-  old.socket.write(encoded('AUTH secret', 'SET key old'))
-  old.raw.resetAndDestroy()
-  await other.ask('PING')
-  await expect.poll(() => server.activeConnections).toBe(1)
-  expect(await other.ask('GET key')).toBe('$3\r\nold\r\n')
-})
+onLinux.for<Transport>(['TCP', 'TLS'])(
+  'a login and a write run if a reset arrives with them over %s',
+  async (transport) => {
+    const users = new Users()
+    await users.seed('default', Buffer.from('secret'))
+    const { server, dial } = await start(transport, users)
+    const [old, other] = [await dial(), await dial()]
+    await other.ask('AUTH secret')
+    old.socket.write(encoded('AUTH secret', 'SET key old'))
+    old.raw.resetAndDestroy()
+    await other.ask('PING')
+    await expect.poll(() => server.activeConnections).toBe(1)
+    expect(await other.ask('GET key')).toBe('$3\r\nold\r\n')
+  }
+)
+
+onLinux.for<Ending>(['destroy', 'resetAndDestroy'])(
+  'a write before %s runs first although its connection was not accepted yet',
+  async (ending) => {
+    const { server, dial } = await start('TCP')
+    const newer = await dial()
+    const client = `const socket = net.connect(${server.address.port}, '127.0.0.1', () => socket.write('SET key old\\r\\n', () => socket.${ending}()))`
+    execFileSync(process.execPath, ['-e', client])
+    await newer.ask('SET key new')
+    await expect.poll(() => server.statistics.counts.connectionsReceived - server.activeConnections).toBe(1)
+    expect(await newer.ask('GET key')).toBe('$3\r\nnew\r\n')
+  }
+)

@@ -96,6 +96,23 @@ test.each(['stay', 'close'])('many short arguments wait undecoded during a stall
   expect(server.memory).toMatchObject({ inputBytes: 0, runningBytes: 0, decodedBytes: 0 })
 })
 
+test.each(['stay', 'close'])('short pipelines wait undecoded during a stall if their clients %s', async (kind) => {
+  const { server, exceeded, send, ask, pass, hold, counts } = await start()
+  const release = hold()
+  const pipelineOf = (i: number) => Buffer.concat(Array<Buffer>(90).fill(respOf('MSET', `key${i}`, 'v')))
+  const sockets = Array.from({ length: 100 }, (_, i) => send(pipelineOf(i)))
+  await pass(2)
+  if (kind === 'close') for (const socket of sockets) socket.end()
+  await pass(120)
+  const decoded = [...server.view.clients.values()].filter(({ link }) => link.heldBytes > 0)
+  expect(decoded.length).toBeLessThan(60)
+  expect(await ask(respOf('PING'))).toBe('+PONG\r\n')
+  release()
+  await expect.poll(() => sockets.map((socket) => socket.readableLength)).toEqual(Array(100).fill(90 * ok.length))
+  expect([exceeded, counts.writesDropped]).toEqual([[], 0])
+  expect(server.memory).toMatchObject({ inputBytes: 0, pipelineBytes: 0 })
+})
+
 test('the keys of a blocked client do not count as decoded requests', async () => {
   const { server, send } = await start()
   send(respOf('BLPOP', ...Array.from({ length: 1_000 }, (_, i) => `list${i}`), '0'))
