@@ -175,6 +175,7 @@ export class Server {
       () => this.#connections.values(),
       () => this.#statistics.counts.connectionsEvicted++
     )
+    this.#statistics.samples.clients = this.#memory
     this.#tlsAcceptor = options.tls && this.#makeTlsAcceptor(options.tls)
     this.#clusterClients = this.#makeClusterClients(options)
     this.#activity = new Activity(

@@ -33,6 +33,8 @@ export class Libraries {
   #read: Promise<readonly Library[]> | undefined
   /** The read from which `#functions` comes. */
   #loaded: unknown = null
+  /** Undefined if `sizes` may be out of date. */
+  #measured: Promise<void> | undefined
   #reads: Promise<unknown> = Promise.resolve()
   #changes: Promise<unknown> = Promise.resolve()
 
@@ -40,7 +42,7 @@ export class Libraries {
     this.#limit = limit
     this.#store = store
     store.records.onChange?.(() => {
-      this.#read = undefined
+      this.#read = this.#measured = undefined
     })
   }
 
@@ -57,21 +59,26 @@ export class Libraries {
     return this.#read
   }
 
-  /** The libraries as this member has them, without waiting for others; none if they cannot be read. */
+  /** The libraries as this member has them, without waiting for others. */
   async #listApplied(): Promise<readonly Library[]> {
-    try {
-      const { records } = this.#store
-      const [, record] = (records.listApplied?.(recordKey) ?? (await records.list(recordKey)))?.[0] ?? []
-      return (record as { libraries?: Library[] } | undefined)?.libraries ?? []
-    } catch {
-      return []
-    }
+    const { records } = this.#store
+    const [, record] = (records.listApplied?.(recordKey) ?? (await records.list(recordKey)))?.[0] ?? []
+    return (record as { libraries?: Library[] } | undefined)?.libraries ?? []
   }
 
-  /** Counts the libraries for `sizes`. */
-  async measure(): Promise<void> {
-    const libraries = await this.#listApplied()
-    this.sizes = { libraries: libraries.length, functions: libraries.flatMap(({ functions }) => functions).length }
+  /** Counts the libraries for `sizes`. If they cannot be read, the last counts stay. */
+  measure(): Promise<void> {
+    if (this.#measured !== undefined) return this.#measured
+    const measured: Promise<void> = this.#listApplied().then(
+      (libraries) => {
+        if (this.#measured !== measured) return this.measure()
+        this.sizes = { libraries: libraries.length, functions: libraries.flatMap(({ functions }) => functions).length }
+        return undefined
+      },
+      () => (this.#measured = undefined)
+    )
+    this.#measured = measured
+    return measured
   }
 
   /** Whether this server has stored no change since the last `list`. */
@@ -105,7 +112,7 @@ export class Libraries {
       const archive = store.engineStats()?.archive
       if (archive?.state === 'conflict') return errorReply(archive.error ?? '', 'MISCONF')
       await store.records.put(recordKey, { formatVersion, libraries })
-      this.#read = undefined
+      this.#read = this.#measured = undefined
       // The change is stored, whether this read succeeds or not.
       await this.list().catch(() => undefined)
       return undefined

@@ -54,6 +54,7 @@ export class Waits implements WriteObserver {
   readonly #clients = new Map<Client, ClientWait>()
   /** For each database, a test of whether a name is that of its space. */
   readonly #isSpace = databaseIndexes.map((database) => (space: string) => space === this.spaceOf(database))
+  readonly #counts = { all: 0, timed: 0 }
   #isPlanned = false
   #isClosed = false
 
@@ -65,16 +66,18 @@ export class Waits implements WriteObserver {
   }
 
   get count(): number {
-    return this.#ofConnections.length
+    return this.#counts.all
   }
 
   get timedCount(): number {
-    return this.#ofConnections.filter(({ hasTimeout }) => hasTimeout).length
+    return this.#counts.timed
   }
 
   /** Leaves out the waits that followers have forwarded to this leader, because those followers count them. */
-  get #ofConnections(): ClientWait[] {
-    return [...this.#clients].flatMap(([{ link }, wait]) => (link.address === '' ? [] : wait))
+  #count({ link }: Client, wait: ClientWait | undefined, change: 1 | -1): void {
+    if (wait === undefined || link.address === '') return
+    this.#counts.all += change
+    if (wait.hasTimeout) this.#counts.timed += change
   }
 
   of(client: Client): ClientWait | undefined {
@@ -85,12 +88,16 @@ export class Waits implements WriteObserver {
   add(client: Client, wait: ClientWait, timeoutMs: number, bytes = 0): () => void {
     this.memoryBytes += bytes
     const cancel = wait.hasTimeout ? this.after(timeoutMs, () => wait.end('timeout')) : undefined
+    this.#count(client, this.#clients.get(client), -1)
+    this.#count(client, wait, 1)
     this.#clients.set(client, wait)
     if (this.#isClosed) wait.end('release')
     return () => {
       cancel?.()
       this.memoryBytes -= bytes
-      if (this.#clients.get(client) === wait) this.#clients.delete(client)
+      if (this.#clients.get(client) !== wait) return
+      this.#clients.delete(client)
+      this.#count(client, wait, -1)
     }
   }
 

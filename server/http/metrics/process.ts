@@ -1,5 +1,5 @@
 // Metrics of the process under the names that common dashboards use, and the delay of the event loop.
-import { readdir } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import type { IntervalHistogram } from 'node:perf_hooks'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { Exposition } from './exposition.ts'
@@ -49,7 +49,8 @@ export class ProcessMetrics {
 /** The number of open file descriptors; undefined if the system does not provide it. */
 async function openFiles(): Promise<number | undefined> {
   try {
-    return (await readdir('/proc/self/fd')).length
+    // From Linux 6.2 on, the size is that number. A listing has an entry for each connection.
+    return (await stat('/proc/self/fd')).size || (await readdir('/proc/self/fd')).length
   } catch {
     return undefined
   }

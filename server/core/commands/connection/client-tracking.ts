@@ -144,7 +144,7 @@ function* turnOn(parsed: Parsed, caller: Caller): Steps<Reply> {
   if (prefixBytes > prefixBytesMin && !caller.hasRoomFor(prefixBytes - bytesBefore))
     return errorReply(`too many prefixes are tracked; raise ${requestSetting}`)
   const options: TrackingOptions = { mode, redirect, isNoLoop: words.has('NOLOOP'), prefixes, prefixBytes }
-  if (caller.tracking !== undefined) Object.assign(caller.tracking, { options, isCachingSet: false })
+  if (caller.tracking !== undefined) caller.tracking.change(options)
   else if (!caller.link.isGone) caller.tracking = new Tracker(caller, options)
   return ok
 }

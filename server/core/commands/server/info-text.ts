@@ -12,8 +12,18 @@ export interface Section {
 }
 
 export function textOfSections(sections: readonly Section[], caller: Caller): Reply {
-  const texts = sections.map(({ title, fields }) =>
-    [`# ${title}\r\n`, ...fields(caller.server, caller).map(([name, value]) => `${name}:${value}\r\n`)].join('')
-  )
-  return { kind: 'text', text: texts.join('\r\n') }
+  const { server } = caller
+  // Several sections need these, and they cost more than most of the others together.
+  const view = { ...server, engineStats: once(server.engineStats), status: once(server.status) }
+  let text = ''
+  for (const { title, fields } of sections) {
+    text += `${text === '' ? '' : '\r\n'}# ${title}\r\n`
+    for (const field of fields(view, caller)) text += `${field[0]}:${field[1]}\r\n`
+  }
+  return { kind: 'text', text }
+}
+
+function once<Result>(read: () => Result): () => Result {
+  let result: Result | undefined
+  return () => (result ??= read())
 }

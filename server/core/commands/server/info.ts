@@ -212,22 +212,18 @@ function clients(view: ServerView): Fields {
   return [
     ['connected_clients', view.activeConnections],
     ['maxclients', view.limits.connectionsMax],
-    ['client_recent_max_input_buffer', samples.recentPeak('inputBytes', view)],
-    ['client_recent_max_output_buffer', samples.recentPeak('outputBytes', view)],
+    ['client_recent_max_input_buffer', samples.recentPeak('inputBytes')],
+    ['client_recent_max_output_buffer', samples.recentPeak('outputBytes')],
     ['blocked_clients', view.activity.pause.waitingCount + view.waits.count],
     ['clients_in_timeout_table', view.waits.timedCount],
-    ['tracking_clients', sumOf(view, ({ tracking }) => (tracking === undefined ? 0 : 1))],
+    ['tracking_clients', view.trackingTable.sizes.members],
     ['cluster_connections', view.cluster?.view.peers.filter(({ isConnected }) => isConnected).length ?? 0],
     ['total_blocking_keys', view.waits.waiters.keyCounts.all],
     ['total_blocking_keys_on_nokey', view.waits.waiters.keyCounts.needed]
   ]
 }
 
-function sumOf({ clients: all }: ServerView, valueOfClient: (client: Caller) => number): number {
-  let sum = 0
-  for (const client of all.values()) sum += valueOfClient(client)
-  return sum
-}
+let systemMemoryBytes: number | undefined
 
 export function memory(view: ServerView): Fields {
   const {
@@ -236,8 +232,8 @@ export function memory(view: ServerView): Fields {
     activity: { quota }
   } = view
   const { cache, libraries } = scripts.lua
-  const used = samples.memory(view).usedBytes
-  const rss = process.memoryUsage.rss()
+  systemMemoryBytes ??= totalmem()
+  const { usedBytes: used, residentBytes: rss } = samples.memory(view)
   return [
     ...sized('used_memory', used),
     ...sized('used_memory_rss', rss),
@@ -245,7 +241,7 @@ export function memory(view: ServerView): Fields {
     ['used_memory_peak_perc', `${((100 * used) / samples.peakBytes).toFixed(2)}%`],
     ['used_memory_startup', samples.startupBytes],
     ['used_memory_dataset', quota.usedBytes],
-    ...sized('total_system_memory', totalmem()),
+    ...sized('total_system_memory', systemMemoryBytes),
     ['used_memory_scripts_eval', cache.bytes],
     ['number_of_cached_scripts', cache.count],
     ['number_of_functions', libraries.sizes.functions],
@@ -255,10 +251,7 @@ export function memory(view: ServerView): Fields {
     ['maxmemory_policy', quota.policy],
     ['mem_fragmentation_ratio', (rss / used).toFixed(2)],
     ['mem_fragmentation_bytes', rss - used],
-    [
-      'mem_clients_normal',
-      sumOf(view, (one) => one.link.heldBytes + one.link.unsentBytes + (one.transaction?.bytes ?? 0))
-    ]
+    ['mem_clients_normal', samples.clients.totalBytes]
   ]
 }
 
@@ -295,9 +288,10 @@ function cpu(view: ServerView): Fields {
     [`used_cpu_sys${suffix}`, (system / 1e6).toFixed(6)],
     [`used_cpu_user${suffix}`, (user / 1e6).toFixed(6)]
   ]
-  const thread = threadUsage()
+  const usage = process.cpuUsage()
+  const thread = threadUsage(usage)
   return [
-    ...of('', process.cpuUsage()),
+    ...of('', usage),
     // The server starts no processes.
     ...of('_children', { user: 0, system: 0 }),
     ...(thread === undefined ? [] : of('_main_thread', thread)),
@@ -305,8 +299,18 @@ function cpu(view: ServerView): Fields {
   ]
 }
 
-/** Undefined except on Linux, which counts in hundredths of a second. */
-function threadUsage(): NodeJS.CpuUsage | undefined {
+/** The last reading, with the time that the whole process had used then. */
+let lastThread: { readonly processMicros: number; readonly usage: NodeJS.CpuUsage | undefined } | undefined
+
+/** Undefined except on Linux. It counts in hundredths of a second, so the file is read at most that often. */
+function threadUsage({ user, system }: NodeJS.CpuUsage): NodeJS.CpuUsage | undefined {
+  const processMicros = user + system
+  if (lastThread === undefined || processMicros - lastThread.processMicros >= 1e4)
+    lastThread = { processMicros, usage: readThreadUsage() }
+  return lastThread.usage
+}
+
+function readThreadUsage(): NodeJS.CpuUsage | undefined {
   try {
     const stat = readFileSync('/proc/thread-self/stat', 'latin1')
     const [user, system] = stat.slice(stat.lastIndexOf(')')).split(' ').slice(12)

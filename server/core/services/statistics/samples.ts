@@ -8,13 +8,18 @@ interface Buffers {
   readonly unsentBytes: number
 }
 
+/** What all connections hold. @see Memory */
+interface ClientMemory {
+  readonly totalBytes: number
+  readonly peaks: { inputBytes: number; outputBytes: number }
+}
+
 /** The part of ServerView that is sampled. */
 interface Sampled extends Recorded {
   monotonicMs(): number
   readonly statistics: Recorded['statistics'] & {
     readonly counts: { readonly bytesReceived: number; readonly bytesSent: number }
   }
-  readonly clients: ReadonlyMap<number, { readonly link: Buffers }>
   readonly activity: { readonly quota: { readonly isExceeded: boolean } }
 }
 
@@ -39,20 +44,21 @@ export class Samples {
   /** The time for which the data has exceeded `maxmemory`: in total, and since it last did not. */
   exceededMs = 0
   exceededNowMs = 0
+  clients: ClientMemory = { totalBytes: 0, peaks: { inputBytes: 0, outputBytes: 0 } }
   #recent: Sample[] = []
   #trends: Trends | undefined
-  #inputBytes = 0
-  #outputBytes = 0
 
   /** Counts a connection for the peaks of the next sample. */
   noteBuffers({ heldBytes, unsentBytes }: Buffers): void {
-    this.#inputBytes = Math.max(this.#inputBytes, heldBytes)
-    this.#outputBytes = Math.max(this.#outputBytes, unsentBytes)
+    const { peaks } = this.clients
+    peaks.inputBytes = Math.max(peaks.inputBytes, heldBytes)
+    peaks.outputBytes = Math.max(peaks.outputBytes, unsentBytes)
   }
 
   take(server: Sampled): void {
-    const sample = sampleOf(server, this.#inputBytes, this.#outputBytes)
-    this.#inputBytes = this.#outputBytes = 0
+    const { peaks } = this.clients
+    const sample = sampleOf(server, peaks.inputBytes, peaks.outputBytes)
+    peaks.inputBytes = peaks.outputBytes = 0
     const passedMs = Math.max(0, sample.atMs - (this.#recent.at(-1) ?? sample).atMs)
     const { isExceeded } = server.activity.quota
     if (isExceeded) this.exceededMs += passedMs
@@ -86,11 +92,8 @@ export class Samples {
     return ((last[name] - first[name]) * 1_000) / (last.atMs - first.atMs)
   }
 
-  recentPeak(name: 'inputBytes' | 'outputBytes', server: Sampled): number {
-    let peak = Math.max(0, ...this.#recent.map((sample) => sample[name]))
-    for (const { link } of server.clients.values())
-      peak = Math.max(peak, name === 'inputBytes' ? link.heldBytes : link.unsentBytes)
-    return peak
+  recentPeak(name: 'inputBytes' | 'outputBytes'): number {
+    return Math.max(this.clients.peaks[name], ...this.#recent.map((sample) => sample[name]))
   }
 
   reset(): void {

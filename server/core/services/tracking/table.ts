@@ -17,8 +17,8 @@ export interface Tracked {
 const keyBytes = 250
 const readerBytes = 30
 const reportedAtOnceMax = 2_000
-/** Among more prefixes, `sizes` does not look for those that several members share. */
-const comparedPrefixesMax = 10_000
+/** Of a member with more prefixes, `sizes` does not look for those that it shares with others. */
+const comparedPrefixesMax = 1_000
 
 export class TrackingTable {
   readonly #listen: () => (() => void)[]
@@ -28,6 +28,10 @@ export class TrackingTable {
   readonly #broadcasts = new Map<number, Tracked>()
   /** The ids of the members that have read each key. Those of former members stay until the key is forgotten. */
   readonly #readers = new Map<string, Set<number>>()
+  /** The prefixes of each member as they were counted, the number of members with each, and the number of all others. */
+  readonly #counted = new Map<number, readonly string[]>()
+  readonly #sharers = new Map<string, number>()
+  #uncomparedCount = 0
   #stops: (() => void)[] = []
   #bytes = 0
   #items = 0
@@ -51,11 +55,9 @@ export class TrackingTable {
   }
 
   /** `items` counts a key once for each of its readers. */
-  get sizes(): { readonly keys: number; readonly items: number; readonly prefixes: number } {
-    const lists = [...this.#broadcasts.values()].map((member) => member.prefixes)
-    const sum = lists.reduce((count, { length }) => count + length, 0)
-    const prefixes = sum > comparedPrefixesMax ? sum : new Set(lists.flat()).size
-    return { keys: this.#readers.size, items: this.#items, prefixes }
+  get sizes(): { readonly keys: number; readonly items: number; readonly prefixes: number; readonly members: number } {
+    const prefixes = this.#sharers.size + this.#uncomparedCount
+    return { keys: this.#readers.size, items: this.#items, prefixes, members: this.#members.size }
   }
 
   /** A limit beside that of the memory; 0 means none. */
@@ -75,12 +77,34 @@ export class TrackingTable {
     if (this.#members.size === 0) this.#stops = this.#listen()
     this.#members.set(++this.#lastId, member)
     if (member.prefixes.length > 0) this.#broadcasts.set(this.#lastId, member)
+    this.recount(this.#lastId)
     return this.#lastId
+  }
+
+  /** The prefixes of this member have changed. */
+  recount(id: number): void {
+    this.#countPrefixes(this.#counted.get(id) ?? [], -1)
+    const prefixes = this.#broadcasts.get(id)?.prefixes
+    if (prefixes === undefined) this.#counted.delete(id)
+    else this.#counted.set(id, prefixes)
+    this.#countPrefixes(prefixes ?? [], 1)
+  }
+
+  #countPrefixes(prefixes: readonly string[], change: 1 | -1): void {
+    if (prefixes.length > comparedPrefixesMax) this.#uncomparedCount += change * prefixes.length
+    else {
+      for (const prefix of prefixes) {
+        const count = (this.#sharers.get(prefix) ?? 0) + change
+        if (count === 0) this.#sharers.delete(prefix)
+        else this.#sharers.set(prefix, count)
+      }
+    }
   }
 
   leave(id: number): void {
     this.#members.delete(id)
     this.#broadcasts.delete(id)
+    this.recount(id)
     if (this.#members.size > 0) return
     for (const stop of this.#stops.splice(0)) stop()
     this.#clear()

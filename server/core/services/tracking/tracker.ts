@@ -71,6 +71,13 @@ export class Tracker implements Tracked {
     this.#id = caller.server.trackingTable.join(this)
   }
 
+  /** CLIENT TRACKING ON was sent again. */
+  change(options: TrackingOptions): void {
+    this.options = options
+    this.isCachingSet = false
+    this.#caller.server.trackingTable.recount(this.#id)
+  }
+
   get prefixes(): readonly string[] {
     return this.options.prefixes
   }

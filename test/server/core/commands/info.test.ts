@@ -1,5 +1,5 @@
 // Tests the figures of INFO through sockets. test/system/server/info-like-redis.test.ts holds Redis to the same cases.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { systemClock } from '../../../../server/base/net/clock.ts'
 import { ExpiringKeys } from '../../../../server/core/services/statistics/expiring-keys.ts'
 import { connectTo } from '../../support/ask.ts'
@@ -115,4 +115,82 @@ test('INFO shows rates, tracking, scripts and changes', async () => {
   await send('CONFIG SET maxmemory 1')
   clock.pass(3)
   expect(await fieldsOf(ask)).toMatchObject({ instantaneous_ops_per_sec: '0', current_eviction_exceeded_time: '3000' })
+})
+
+test('INFO visits no connection, and follows each change of the clients at once', async () => {
+  const server = await served({ store: await databaseStore(), clock: new FakeClock() })
+  const ask = await connectTo(server.address)
+  const dial = () => connectTo(server.address)
+  const [first, second, queuing, blocked, timed] = await Promise.all([dial(), dial(), dial(), dial(), dial()])
+  for (const one of [first, second])
+    for (const line of ['HELLO 3', 'CLIENT TRACKING ON BCAST PREFIX a']) await one(line)
+  await second('CLIENT TRACKING ON BCAST PREFIX b')
+  await queuing('MULTI')
+  await queuing('SET key', 'v'.repeat(5_000))
+  const pops = [blocked('BLPOP list 0'), timed('BLPOP list 1000')]
+  await expect.poll(() => server.blockedConnections).toBe(2)
+  const visits = vi.spyOn(server.view.clients, 'values')
+  const fields = await fieldsOf(ask)
+  expect(fields).toMatchObject({
+    blocked_clients: '2',
+    clients_in_timeout_table: '1',
+    tracking_clients: '2',
+    tracking_total_prefixes: '2'
+  })
+  expect(Number(fields['mem_clients_normal'])).toBeGreaterThan(5_000)
+  await ask('GET', 'k'.repeat(30_000))
+  await ask('ECHO', 'x'.repeat(10_000))
+  const peaks = await fieldsOf(ask, 'clients')
+  expect(Number(peaks['client_recent_max_input_buffer'])).toBeGreaterThan(10_000)
+  expect(Number(peaks['client_recent_max_output_buffer'])).toBeGreaterThan(10_000)
+  expect(visits).not.toHaveBeenCalled()
+
+  await second('CLIENT TRACKING OFF')
+  await ask('RPUSH list a b')
+  await Promise.all(pops)
+  queuing.peer.close()
+  await expect.poll(() => server.activeConnections).toBe(5)
+  expect(await fieldsOf(ask)).toMatchObject({
+    blocked_clients: '0',
+    clients_in_timeout_table: '0',
+    tracking_clients: '1',
+    tracking_total_prefixes: '1',
+    mem_clients_normal: '0'
+  })
+})
+
+test('INFO reads the libraries again only after a change', async () => {
+  const store = await databaseStore()
+  const ask = await connectTo((await served({ store })).address)
+  const count = async () => (await fieldsOf(ask, 'memory'))['number_of_functions']
+  expect(await count()).toBe('0')
+  await ask('FUNCTION LOAD', "#!lua name=l\nredis.register_function('f', function() end)")
+  expect(await count()).toBe('1')
+  const reads = vi.spyOn(store.records, 'list')
+  expect(await count()).toBe('1')
+  expect(reads).not.toHaveBeenCalled()
+  await ask('FUNCTION FLUSH')
+  expect(await count()).toBe('0')
+})
+
+test.each(['FLUSHDB', 'SWAPDB 0 1'])('the keys of a large, busy database are exact directly after %s', async (line) => {
+  const store = await databaseStore()
+  const ask = await connectTo((await served({ store })).address)
+  const fill = (count: number) =>
+    store.write(
+      Array.from({ length: count }, (_, i) => ({ type: 'put', key: Buffer.from(`${i}`), value: Buffer.of() }))
+    )
+  const keyspace = async () => (await fieldsOf(ask, 'keyspace'))['db0']
+  await fill(100_000)
+  await store.database.flush()
+  expect(await store.databases.summaries()).toMatchObject([{ isExact: false }])
+  await ask('SET 1 changed')
+  expect(await store.databases.summaries()).toMatchObject([{ isExact: false }])
+  await ask(line)
+  await fill(3_000)
+  expect(await keyspace()).toMatch(/^keys=3000,expires=0,/)
+  const estimates = vi.spyOn(store.database, 'estimateCount')
+  await ask('SET further key EX 1000')
+  expect(await keyspace()).toMatch(/^keys=3001,expires=1,/)
+  if (line === 'FLUSHDB') expect(estimates).not.toHaveBeenCalled()
 })
