@@ -2,18 +2,17 @@
 // the last one.
 //
 // 1. A database that had an exact count needs no estimate. The engine reads only the ranges that were written since.
-// 2. A count that has not come to an end has shown that the database is large. While that still holds, further writes cause
-//    only a short attempt, and the sample of its keys is used again.
+// 2. A database that is too large to count gets an estimate. Its sample of expiry times is used again for a short while.
 import type { Space } from '../../../lib/index.ts'
 import type { StoredSource } from '../../../lib/internal/store.ts'
 import { countedKeysMax, type DatabaseSummary, databaseIndexes } from './store.ts'
 
 const sampledKeys = 128
 /** A summary reads about this many keys at most, and none of a database with more than `countedMax`. */
-const readMax = { full: 1.5 * countedKeysMax, short: 1_000 } as const
+const readMax = 1.5 * countedKeysMax
 const countedMax = 2_000_000
-/** A sample is taken again after this time, after this many writes, or if the estimate falls below this share. */
-const sampleLife = { ms: 1_000, writes: readMax.full - countedKeysMax, share: 0.9 } as const
+/** A sample is taken again after this time, or after this many writes. */
+const sampleLife = { ms: 1_000, writes: countedKeysMax } as const
 
 type KeySpace = Space<Buffer, Buffer>
 type Summary = Omit<DatabaseSummary, 'database'>
@@ -27,7 +26,6 @@ interface Summarized {
 interface Sample {
   readonly atMs: number
   readonly sequence: number
-  readonly estimate: number
   readonly expiringShare: number
   readonly meanTtlMs: number
 }
@@ -63,27 +61,25 @@ export class Summaries {
     const estimateKeys = (): number => space.estimateCount({ collections: true })
     const keys = last?.keys || estimateKeys()
     if (keys === 0) return { keys, expiring: 0, meanTtlMs: 0, isExact: true }
-    let sample = last?.sample
-    const writes = sample === undefined ? 0 : this.#lastSequence() - sample.sequence
-    if (sample !== undefined && !stillHolds(sample, keys, writes, source.nowMs)) sample = undefined
-    const isBusy = sample !== undefined && writes > 0
-    const exact = await counted(source, database, keys > countedMax ? 0 : isBusy ? readMax.short : readMax.full)
+    const exact = await counted(source, database, keys > countedMax ? 0 : readMax)
     if (exact !== undefined) {
       this.#last[database] = { id, keys: exact.keys }
       return exact
     }
     const estimate = last?.keys ? estimateKeys() : keys
-    sample ??= { atMs: source.nowMs, sequence: this.#lastSequence(), estimate, ...(await expiriesOf(space, estimate)) }
+    const moment = { atMs: source.nowMs, sequence: this.#lastSequence() }
+    const sample =
+      last?.sample !== undefined && isRecent(last.sample, moment)
+        ? last.sample
+        : { ...moment, ...(await expiriesOf(space, estimate)) }
     this.#last[database] = { id, sample }
     const { expiringShare, meanTtlMs } = sample
     return { keys: estimate, expiring: Math.round(estimate * expiringShare), meanTtlMs, isExact: false }
   }
 }
 
-const stillHolds = (sample: Sample, estimate: number, writes: number, nowMs: number): boolean =>
-  Math.abs(nowMs - sample.atMs) < sampleLife.ms &&
-  writes < sampleLife.writes &&
-  estimate >= sampleLife.share * sample.estimate
+const isRecent = (sample: Sample, { atMs, sequence }: Pick<Sample, 'atMs' | 'sequence'>): boolean =>
+  Math.abs(atMs - sample.atMs) < sampleLife.ms && sequence - sample.sequence < sampleLife.writes
 
 async function counted(source: StoredSource, database: number, keysMax: number): Promise<Summary | undefined> {
   const count = await source.countBriefly(database, keysMax)
