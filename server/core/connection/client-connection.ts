@@ -452,7 +452,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
       if (wait === undefined) this.#served()
       else if (wait !== 'replies') wait.then(this.resume, this.abandon)
       // A close is noticed only while the socket is read.
-      if (wait !== undefined && this.#isPausedEarly) this.regulate()
+      if (wait !== undefined && (this.#isPausedEarly || (this.#socket.isPaused() && !this.hasInput))) this.regulate()
     } catch (error) {
       this.abandon(error)
     }
