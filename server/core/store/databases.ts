@@ -24,27 +24,14 @@ import { type ImportRecord, importRecordKey } from './import-record.ts'
 import { declaredSpaceOf, isIndexRecord } from './indexes/catalog.ts'
 import { isRecordWrite } from './shard-state.ts'
 import { eachLogged } from './sliced-commit.ts'
-import {
-  countedKeysMax,
-  type DatabaseSummary,
-  databaseIndexes,
-  type Entry,
-  type Key,
-  type Range,
-  systemDatabase
-} from './store.ts'
+import { type DatabaseSummary, databaseIndexes, type Entry, type Key, type Range, systemDatabase } from './store.ts'
+import { Summaries } from './summaries.ts'
 
 export type KeySpace = Space<Buffer, Buffer>
 
 export const positionsKey = 'databases'
 const formatVersion = 1
 export const systemSpace = 0
-const sampledKeys = 128
-/** A summary reads about this many keys at most, and none of a database whose estimate is above the second number. */
-const summaryReadMax = 1.5 * countedKeysMax
-const countedEstimateMax = 2_000_000
-
-type Summary = Omit<DatabaseSummary, 'database'>
 
 export const spaceNameOf = (position: number): string => `redis-db${position}`
 
@@ -98,6 +85,7 @@ export class Databases {
   readonly #isChanging: () => boolean
   /** The spaces that are known to exist, by position. */
   readonly #spaces: (KeySpace | undefined)[]
+  readonly #summaries = new Summaries(this, () => this.#engine.stats().log.lastSequence)
   #positions = databaseIndexes
   #isStale = true
 
@@ -299,16 +287,8 @@ export class Databases {
   }
 
   /** The databases that have keys. */
-  async summaries(): Promise<DatabaseSummary[]> {
-    const summaries: DatabaseSummary[] = []
-    for (const database of databaseIndexes) {
-      const estimate =
-        this.storedIdOf(database) === undefined ? 0 : this.spaceOf(database).estimateCount({ collections: true })
-      if (estimate === 0) continue
-      const counted = await this.#counted(database, estimate <= countedEstimateMax ? summaryReadMax : 0)
-      summaries.push({ database, ...(counted ?? (await estimated(this.spaceOf(database), estimate))) })
-    }
-    return summaries.filter(({ keys }) => keys > 0)
+  summaries(): Promise<DatabaseSummary[]> {
+    return this.#summaries.all()
   }
 
   async expiringHashes(): Promise<readonly number[]> {
@@ -319,19 +299,6 @@ export class Databases {
       this.#engine.systemBytes.estimateCount({ gte: gte as Buffer, lt: lt as Buffer })
     return countExpiringHashes(source, names, estimate).finally(() => source.close())
   }
-
-  async #counted(database: number, readMax: number): Promise<Summary | undefined> {
-    const source = this.source(true)
-    try {
-      const count = await source.countBriefly(database, readMax)
-      if (count === undefined) return undefined
-      const { keys, expiring, expirySumMs } = count
-      const meanTtlMs = expiring === 0 ? 0 : Math.max(0, Math.round(expirySumMs / expiring - source.nowMs))
-      return { keys, expiring, meanTtlMs, isExact: true }
-    } finally {
-      source.close()
-    }
-  }
 }
 
 /** Slightly more than a write takes in a batch. */
@@ -340,17 +307,6 @@ function encodedBytesOf(write: Write): number {
   if (write.type === 'run') return write.run.bytes
   if (write.type === 'del') return (write.expiredAt === undefined ? 8 : 16) + write.key.length
   return (write.expiresAt === undefined ? 12 : 20) + write.key.length + write.value.length
-}
-
-async function estimated(space: KeySpace, estimate: number): Promise<Summary> {
-  const sample = await space.keys({ limit: sampledKeys, collections: true }).all()
-  sample.push(...(await space.keys({ limit: sampledKeys, reverse: true, collections: true }).all()))
-  const ttls = (await Promise.all(sample.map((key) => space.ttl(key)))).filter(Number.isFinite) as number[]
-  const meanTtlMs = Math.round(ttls.reduce((sum, ttl) => sum + ttl, 0) / Math.max(ttls.length, 1))
-  const inTables = space.countsInTables()
-  const share =
-    inTables.entries > estimate / 2 ? inTables.expiring / inTables.entries : ttls.length / Math.max(sample.length, 1)
-  return { keys: estimate, expiring: Math.round(estimate * share), meanTtlMs, isExact: false }
 }
 
 export function parsePositions(record: unknown): readonly number[] {
