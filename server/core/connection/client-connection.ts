@@ -31,7 +31,7 @@ import type { Memory } from './memory.ts'
 import { isPaused } from './pausing.ts'
 import { ReplyReservation } from './reply-reservation.ts'
 import { ReplyWriter, type Writing } from './reply-writer.ts'
-import { RequestReader } from './request-reader.ts'
+import { RequestReader, stalledHeapOf } from './request-reader.ts'
 import type { Requests } from './requests.ts'
 import { type Stage, stages } from './stages.ts'
 import { Timeouts } from './timeouts.ts'
@@ -76,6 +76,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   inputBytes = 0
   runningBytes = 0
   decodedBytes = 0
+  stalledBytes = 0
   outputBytes = 0
   quietTicks = 0
   isWaiting = false
@@ -339,12 +340,20 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     this.isWaiting = isWaiting
     if (!isWaiting) return
     this.#requests?.own()
+    if (this.stalledBytes > 0) this.#countStalled()
     this.regulate()
   }
 
   stopCounting(): void {
-    if (this.decodedBytes > 0) this.#reader.forgetChunk()
+    if (this.decodedBytes > 0) {
+      if (this.stalledBytes === 0) this.#countStalled()
+      this.#reader.forgetChunk()
+    }
     if (this.runningBytes > 0) this.#context.memory.endRunning(this)
+  }
+
+  #countStalled(): void {
+    this.#context.memory.stalled(this, stalledHeapOf(this.#requests?.rest ?? []))
   }
 
   /** Decides whether the socket is read, and whether requests run although earlier replies are not taken. */
@@ -541,6 +550,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     }
     if (!requests.isAtEnd) this.#order.drop()
     this.#requests = undefined
+    if (this.stalledBytes > 0) this.#countStalled()
     this.#delay?.answered()
     if (this.runningBytes > 0) this.#context.memory.endRunning(this)
     this.caller.tracking?.answered()

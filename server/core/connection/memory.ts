@@ -5,6 +5,8 @@
 //    same limit, because the server frees them without the help of a client. Above it, one further request may arrive and run.
 //    A long transaction is treated as one request. The heap that decoded requests take has a further limit.
 //    Short pipelines have their own total of that size. Above it they wait undecoded, because to divide one would end its atomicity.
+//    Decoded requests are *stalled* behind a blocking command or an unread reply. Their total has twice that size, and pipelines
+//    wait above it too. Nothing may ever free it, so a connection that would exceed it in a blocking command is closed.
 // 2. The requests of a client that does not read wait as input. When that is used up they run, and their replies wait,
 //    up to `outputBytesTotalMax`.
 // 3. Above that, clients get long replies one at a time. A command *reserves* the memory of its long reply. If there is
@@ -20,10 +22,11 @@ import type { Limits } from './limits.ts'
 
 /** A connection with the memory that is accounted to it. */
 export interface Holder {
-  /** These four numbers are changed by `Memory` only. */
+  /** These five numbers are changed by `Memory` only. */
   inputBytes: number
   runningBytes: number
   decodedBytes: number
+  stalledBytes: number
   outputBytes: number
   /** The client has stopped reading, or its socket is full and holds output that could not wait for memory. */
   readonly isBehind: boolean
@@ -94,6 +97,7 @@ export class Memory {
   runningBytes = 0
   decodedBytes = 0
   pipelineBytes = 0
+  stalledBytes = 0
   outputBytes = 0
   /** The size of the open transactions that are too short to count as input. */
   queuedBytes = 0
@@ -141,8 +145,8 @@ export class Memory {
   }
 
   get totalBytes(): number {
-    const { inputBytes, runningBytes, decodedBytes, pipelineBytes, queuedBytes, outputBytes } = this
-    return inputBytes + runningBytes + decodedBytes + pipelineBytes + queuedBytes + outputBytes
+    const { inputBytes, runningBytes, decodedBytes, pipelineBytes, stalledBytes, queuedBytes, outputBytes } = this
+    return inputBytes + runningBytes + decodedBytes + pipelineBytes + stalledBytes + queuedBytes + outputBytes
   }
 
   /** Adds to `queuedBytes`; a negative number subtracts. */
@@ -188,6 +192,14 @@ export class Memory {
     if ((wasFull && this.#hasHeapRoom) || (this.#nextPipelines.size > 0 && this.hasPipelineRoom)) this.#planResume()
   }
 
+  /** Sets the heap that a connection's stalled requests take. It may close a connection that waits in a blocking command. */
+  stalled(holder: Holder, bytes: number): void {
+    this.stalledBytes += bytes - holder.stalledBytes
+    holder.stalledBytes = bytes
+    if (bytes > 0 && holder.isWaiting && !this.#hasStalledRoom) this.#evict(holder, 'limits.input')
+    else if (this.#nextPipelines.size > 0 && this.hasPipelineRoom) this.#planResume()
+  }
+
   /** A running request takes several times the heap of its arguments. */
   get #heapBytesMax(): number {
     return Math.min(this.#limits.inputBytesTotalMax, clientHeapBytesMax / 4)
@@ -197,8 +209,12 @@ export class Memory {
     return this.decodedBytes < this.#heapBytesMax
   }
 
+  get #hasStalledRoom(): boolean {
+    return this.stalledBytes < 2 * this.#heapBytesMax
+  }
+
   get hasPipelineRoom(): boolean {
-    return this.pipelineBytes < this.#heapBytesMax
+    return this.pipelineBytes < this.#heapBytesMax && this.#hasStalledRoom
   }
 
   /** Whether the connection may decode more than a few requests. After a refusal, `regulate` is called later. */
@@ -399,6 +415,7 @@ export class Memory {
     this.endClosing(holder)
     this.input(holder, 0)
     this.decoded(holder, 0)
+    this.stalled(holder, 0)
     this.output(holder, -holder.outputBytes)
     this.release(holder)
   }
@@ -407,6 +424,7 @@ export class Memory {
   tick(): void {
     if (this.#paused.size > 0 && !(this.#hasInputRoom && this.#hasRunningRoom && this.#hasHeapRoom))
       this.#relieveInput()
+    if (this.#nextPipelines.size > 0 && !this.#hasStalledRoom) this.#relieveStalled()
     if (!this.hasRoom) this.#relieveOutput()
     if (this.#waiting.length > 0 && !this.hasRoom) this.#relieveWaiting()
     this.#relieveAbove = 2 * this.#limits.outputBytesTotalMax
@@ -473,6 +491,14 @@ export class Memory {
       this.#evict(largest, this.hasRoom ? 'limits.input' : 'limits.input and limits.output')
     else if (over !== undefined && (over.quietTicks >= unfinishedTicksMax || this.#delayTicks >= delayTicksMax))
       this.#evict(over, 'limits.input')
+  }
+
+  /** Those that wait take the freed memory at once, so this frees half of it. */
+  #relieveStalled(): void {
+    for (const holder of largestFirst(this.#holders(), ({ stalledBytes }) => stalledBytes)) {
+      if (this.stalledBytes < this.#heapBytesMax) return
+      if (holder.isOpenEnded || (holder.isBlocked && isStuck(holder))) this.#evict(holder, 'limits.input')
+    }
   }
 
   #relieveWaiting(): void {

@@ -66,6 +66,16 @@ const uncounted: InputMemory = {
 const heapOf = ({ requests, argumentCount }: Transaction): number =>
   2 * requestHeapBytes * requests.length + heapCosts.buffer * argumentCount
 
+/** The heap that counts for these requests while they are stalled. */
+export function stalledHeapOf(requests: Requests['rest']): number {
+  let bytes = 0
+  for (const item of requests) {
+    bytes += requestHeapBytes * (item.kind === 'burst' ? item.count - item.from : 1)
+    if ('args' in item) bytes += heapCosts.buffer * item.args.length
+  }
+  return bytes < freeOfCharge.heapBytes ? 0 : bytes
+}
+
 export class RequestReader {
   /** The codec for the replies to the present requests. Undefined until the first byte has been decoded. */
   codec: Codec | undefined

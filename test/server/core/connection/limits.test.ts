@@ -65,6 +65,7 @@ describe('memory', () => {
     runningBytes = 0
     outputBytes = 0
     decodedBytes = 0
+    stalledBytes = 0
     isBlocked = false
     isBehind = false
     isOpenEnded = false

@@ -113,6 +113,54 @@ test.each(['stay', 'close'])('short pipelines wait undecoded during a stall if t
   expect(server.memory).toMatchObject({ inputBytes: 0, pipelineBytes: 0 })
 })
 
+const queuedWrites = String(respOf('MSET', 'key', 'v')).repeat(400)
+
+test('the requests behind blocking commands are bounded, and keep no other client waiting', async () => {
+  const { server, exceeded, send, ask, pass } = await start()
+  const sockets: MemorySocket[] = []
+  for (let i = 0; i < 60; i++) {
+    sockets.push(send(`${respOf('BLPOP', 'list', '5')}${queuedWrites}`))
+    await turns(10)
+  }
+  await pass(1)
+  const blocked = server.blockedConnections
+  expect(blocked).toBeGreaterThan(10)
+  expect(blocked).toBeLessThan(30)
+  expect(exceeded).toEqual(Array(60 - blocked).fill('limits.input (maxmemory-clients)'))
+  expect(await ask(queuedWrites)).toBe(ok.repeat(400))
+  await pass(5)
+  await expect.poll(() => sockets.filter((socket) => socket.readableLength > 400 * ok.length).length).toBe(blocked)
+  expect(server.memory).toMatchObject({ stalledBytes: 0, pipelineBytes: 0, decodedBytes: 0 })
+})
+
+test('the requests of clients that do not read wait undecoded, and all are answered when they read', async () => {
+  const { server, exceeded, send, ask } = await start()
+  await ask(respOf('SET', 'long', 'v'.repeat(60_000)))
+  const sockets = []
+  for (let i = 0; i < 60; i++) {
+    sockets.push(send(`${String(respOf('GET', 'long')).repeat(8)}${queuedWrites}`))
+    await turns(10)
+  }
+  expect([...server.view.clients.values()].filter(({ link }) => link.heldBytes > 0).length).toBeLessThan(30)
+  const replies = await Promise.all(sockets.map(async (socket) => Buffer.concat(await socket.end().toArray())))
+  expect(replies.filter((reply) => String(reply).endsWith(ok.repeat(400)))).toHaveLength(60)
+  expect(exceeded).toEqual([])
+  expect(server.memory).toMatchObject({ stalledBytes: 0, pipelineBytes: 0, decodedBytes: 0 })
+})
+
+test('clients that never read do not keep a pipeline waiting', async () => {
+  const { exceeded, send, ask, pass } = await start()
+  await ask(set)
+  for (let i = 0; i < 30; i++) {
+    send(`${String(respOf('GET', 'k')).repeat(100)}${queuedWrites}`)
+    await turns(10)
+  }
+  const other = send(queuedWrites)
+  await pass(10)
+  expect(other.readableLength).toBe(400 * ok.length)
+  expect(exceeded).toContain('limits.input (maxmemory-clients)')
+})
+
 test('the keys of a blocked client do not count as decoded requests', async () => {
   const { server, send } = await start()
   send(respOf('BLPOP', ...Array.from({ length: 1_000 }, (_, i) => `list${i}`), '0'))
