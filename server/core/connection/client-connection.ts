@@ -580,7 +580,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     if (this.runningBytes > 0) this.#context.memory.endRunning(this)
     this.#order.served()
     if (this.inputBytes > 0 || this.#socket.isPaused()) this.regulate()
-    if (this.#stage !== stages.open || (this.#endsWithReply && this.#isBetweenCalls)) this.#end()
+    if (this.#stage !== stages.open || (this.#endsWithReply && !this.#isWithheld && this.#isBetweenCalls)) this.#end()
     this.#finishIfClosed()
   }
 

@@ -1,6 +1,7 @@
 // Tests the memory of long requests that have arrived and wait for their replies. The connections are in memory.
 import { expect, test, vi } from 'vitest'
 import { MemorySocket } from '../../../../server/base/net/memory-socket.ts'
+import type { ClientConnection } from '../../../../server/core/connection/client-connection.ts'
 import { defaultLimits } from '../../../../server/core/connection/limits.ts'
 import { type Holder, Memory } from '../../../../server/core/connection/memory.ts'
 import { MemoryStore } from '../../support/memory-store.ts'
@@ -111,6 +112,21 @@ test.each(['stay', 'close'])('short pipelines wait undecoded during a stall if t
   await expect.poll(() => sockets.map((socket) => socket.readableLength)).toEqual(Array(100).fill(90 * ok.length))
   expect([exceeded, counts.writesDropped]).toEqual([[], 0])
   expect(server.memory).toMatchObject({ inputBytes: 0, pipelineBytes: 0 })
+})
+
+test('a pipeline that waits for memory is answered before its connection ends with a reply', async () => {
+  const { server, send, pass, hold } = await start()
+  const release = hold()
+  const pipeline = Buffer.concat(Array<Buffer>(90).fill(respOf('MSET', 'key', 'v')))
+  for (let i = 0; i < 60; i++) send(pipeline)
+  const last = send('')
+  await pass(1)
+  const connection = [...server.view.clients.values()].at(-1)?.link as ClientConnection
+  connection.endWithReply()
+  last.write(pipeline)
+  await pass(1)
+  release()
+  expect(Buffer.concat(await last.toArray()).toString()).toBe(ok.repeat(90))
 })
 
 const queuedWrites = String(respOf('MSET', 'key', 'v')).repeat(400)
