@@ -485,7 +485,7 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
         return undefined
       }
       assert(this.#writer.isEmpty, 'input is decoded before all replies are encoded')
-      if (this.hasInput && !this.#reader.mayDecode(this.isDraining)) return this.#withhold()
+      if (this.#reader.needsMemory && !this.#reader.mayDecode(this.isDraining)) return this.#withhold()
       const delay = this.#delay !== undefined && this.hasInput ? this.#delay.begin(this.#hasRoomInChunk) : undefined
       if (delay !== undefined) return delay
       this.#requests = this.#reader.next()

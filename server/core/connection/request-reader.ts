@@ -276,6 +276,11 @@ export class RequestReader {
     return this.#decode(chunk as Buffer, isEarly, only)
   }
 
+  /** Whether it has input that `mayDecode` can refuse. */
+  get needsMemory(): boolean {
+    return this.#inbox.bytes > (this.#holder.inputBytes > 0 ? 0 : freeOfCharge.inputBytes)
+  }
+
   /** Whether there is memory for its next chunk, and for the rest of its request. All decoded requests have to be answered. */
   mayDecode(isClosing: boolean): boolean {
     if (this.#inbox.bytes > freeOfCharge.inputBytes && !this.#memory.hasPipelineRoom) {
