@@ -289,6 +289,16 @@ export class Member {
     return this.#components.health.reserveBytes
   }
 
+  /** The usual size of a file of the log. */
+  get segmentBytes(): number {
+    return this.#components.recovered.segmentBytes
+  }
+
+  get isCompacting(): boolean {
+    const { busy, aside } = this.#components.tree
+    return busy.size > aside.size
+  }
+
   /** The bytes that can be appended to the log without using free space. */
   get allocatedLogBytes(): number {
     return this.#components.log.roomBytes(true)
@@ -313,9 +323,18 @@ export class Member {
 
   /** Measures the free space of the disk that no pending flush needs. */
   async spaceBytes(): Promise<number> {
-    const { recovered, directory, tree } = this.#components
-    const unflushedBytes = tree.unflushedBytes()
-    return (await recovered.disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)) - unflushedBytes
+    const unflushedBytes = this.#components.tree.unflushedBytes()
+    return (await this.#freeBytes()) - unflushedBytes
+  }
+
+  /** Measures the space that is free, or used by the tables and the log. */
+  async emptyBytes(): Promise<number> {
+    return (await this.#freeBytes()) + fileBytesOf(this.version.levels) + this.#components.log.bytes
+  }
+
+  #freeBytes(): Promise<number> {
+    const { recovered, directory } = this.#components
+    return recovered.disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)
   }
 
   syncDirectory(path: string): Promise<void> {

@@ -4,7 +4,8 @@
 // 1. A full leader hands over if a majority of the voters has room. Without such a majority it refuses puts. While it
 //    hands over, the writes that it has accepted may use the reserve. Those that do not fit go to the next leader.
 // 2. A follower ignores appends for which it has no room, because a failed write of the log would stop it. It keeps a
-//    part of its room until the leader needs it to commit deletes.
+//    part of its room until the leader needs it to commit deletes. If the shortage lasts, it asks for a snapshot
+//    (full-follower.ts).
 // 3. Members report their state to each other in peer messages of the kind `disk`. No report means that there is room.
 // 4. A record that makes the log file grow is checked against the free space of that moment. The leader refuses a long
 //    record for which no majority has room, because all later writes would wait behind it.
@@ -37,6 +38,8 @@ export interface DiskSpaceContext {
   readonly handOver: (to: NodeId) => void
   readonly send: (to: NodeId, message: Buffer) => void
   readonly freeBytes: (() => number) | undefined
+  /** @see ClusterMemberOptions */
+  readonly beginsWithSnapshot: boolean
 }
 
 interface Report {
@@ -107,7 +110,12 @@ export class DiskSpace {
   }
 
   get isFull(): boolean {
-    return this.#context.member.refusal !== undefined || this.#isBelowReserve || this.#refused !== undefined
+    return this.#context.member.refusal !== undefined || this.#isBelowReserve || this.isRefusing
+  }
+
+  /** Whether this follower has no room for its next append. */
+  get isRefusing(): boolean {
+    return this.#refused !== undefined
   }
 
   /** Whether a peer has reported a full disk. */
@@ -168,11 +176,17 @@ export class DiskSpace {
     return messages.filter((message) => {
       const bytes = message.kind === 'append' ? this.#newBytes(message.entries) : 0
       totalBytes += bytes
-      if (bytes === 0 || this.#hasRoom(totalBytes, this.#isNeeded)) return true
+      // The rejection of later entries makes the leader look for the beginning of its log, or order a snapshot.
+      const isFirst = message.kind === 'append' && message.index === 0
+      if (bytes === 0 || (this.#awaitsSnapshot ? !isFirst : this.#hasRoom(totalBytes, this.isNeeded))) return true
       const { term, lastIndex } = this.#context.driver.status
       this.#refused ??= { bytes, term, lastIndex }
       return false
     })
+  }
+
+  get #awaitsSnapshot(): boolean {
+    return this.#context.beginsWithSnapshot && this.#context.driver.status.lastIndex === 0
   }
 
   #newBytes(entries: readonly Entry[]): number {
@@ -240,11 +254,12 @@ export class DiskSpace {
     const refused = this.#refused
     if (refused === undefined) return
     const { term, lastIndex } = this.#context.driver.status
-    if (term !== refused.term || lastIndex !== refused.lastIndex || this.#hasRoom(refused.bytes, this.#isNeeded))
-      this.#refused = undefined
+    const isOutdated = term !== refused.term || lastIndex !== refused.lastIndex
+    if (isOutdated || (!this.#awaitsSnapshot && this.#hasRoom(refused.bytes, this.isNeeded))) this.#refused = undefined
   }
 
-  get #isNeeded(): boolean {
+  /** Whether the leader has no majority with room. */
+  get isNeeded(): boolean {
     return this.#reports.size > 0 && [...this.#reports.values()].some(({ needsAll }) => needsAll)
   }
 
@@ -281,7 +296,7 @@ export class DiskSpace {
     this.#hasReported = hasNews
     const report: Report = {
       isFull,
-      isRefusing: this.#refused !== undefined,
+      isRefusing: this.isRefusing,
       needsAll: this.#needsAll,
       roomBytes: this.#roomBytes,
       reserveRoomBytes: Math.min(this.#context.member.database.reserveRoomBytes, this.#roomBytes)

@@ -50,6 +50,8 @@ export interface ClusterMemberOptions {
   readonly onRole?: (state: SoftState) => void
   /** Asks the leader for tables that contain every entry up to `index`. `takeTables` gets them. */
   readonly requestTables?: (leader: NodeId, index: LogIndex) => void
+  /** With an empty log, the member refuses the first entries of the cluster, and asks for a snapshot instead. */
+  readonly beginsWithSnapshot?: boolean | undefined
   /** @see TableRepairContext. Without it, a member does not withdraw for a table that its disk fails to read. */
   readonly hasIntactVoter?: () => Promise<boolean>
   /** @see TableRepairContext.onChange */

@@ -55,6 +55,7 @@ import { CatchUps } from './catch-up/catch-ups.ts'
 import { MemberDatabases } from './databases.ts'
 import { DiskSpace } from './disk-space.ts'
 import { Driver } from './driver.ts'
+import { FullFollower } from './full-follower.ts'
 import { Inbox } from './inbox.ts'
 import { Leadership } from './leadership.ts'
 import { eachPart, isLong, isOfSystem, toEntry } from './log/entries.ts'
@@ -100,6 +101,7 @@ export class ClusterMember implements Store {
   readonly handover: Handover
   readonly states = new MemberStates()
   readonly catchUps: CatchUps
+  readonly fullFollower: FullFollower
   readonly syncs: SyncReports
   readonly peerDispatcher = new PeerDispatcher<NodeId>()
   readonly participation: Participation | undefined
@@ -184,6 +186,7 @@ export class ClusterMember implements Store {
     this.#repair = this.#makeRepair()
     driver.mayLead(!this.#repair.isDamaged)
     this.catchUps = this.#makeCatchUps()
+    this.fullFollower = this.#makeFullFollower()
     this.#maintenance = this.#makeMaintenance()
     this.participation = this.#makeParticipation()
     this.#handlePeerMessages()
@@ -202,9 +205,16 @@ export class ClusterMember implements Store {
       leadership: this.#leadership,
       send: this.#options.sendPeerMessage,
       freeBytes: this.#options.freeBytes,
+      beginsWithSnapshot: this.#options.beginsWithSnapshot === true,
       successors: this.successors,
       handOver: (to) => this.#handOverTo(to)
     })
+  }
+
+  #makeFullFollower(): FullFollower {
+    const { member, nowMs, requestTables: request = () => {} } = this.#options
+    const status = () => this.#driver.status
+    return new FullFollower({ member, disks: this.#disks, states: this.states, status, nowMs, request })
   }
 
   #connectStorage(): void {
@@ -471,6 +481,7 @@ export class ClusterMember implements Store {
     if (this.#driver.isStopped) return
     this.time.tick()
     this.#disks.tick()
+    this.fullFollower.tick()
     this.catchUps.tick()
     this.#slowLeader.tick()
     this.#stalledLeader.tick()

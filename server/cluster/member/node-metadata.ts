@@ -32,6 +32,8 @@ interface MetadataState {
   readonly isExpendable?: boolean | undefined
   /** The node asks for a new id, because a snapshot needs this much free space. It may still continue under this id. */
   readonly lackOfRoom?: { readonly neededBytes: number } | undefined
+  /** The node has lacked room. The log may hold more than the tables, so under a new id it begins with a snapshot. */
+  readonly beginsWithSnapshot?: boolean | undefined
   /** The new id is admitted, and a part of the database may have been moved aside. */
   readonly isMovingAside?: boolean | undefined
   /** The former id whose files are expendable (membership/former-files.ts). */

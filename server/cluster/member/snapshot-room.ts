@@ -13,6 +13,7 @@ import type { PeerCalls } from '../../base/peers/calls.ts'
 import { type Shortage, shortageStates } from '../../base/topology/shortage.ts'
 import { type ClusterView, othersOf, ownOf } from '../../base/topology/view.ts'
 import type { NodeId } from '../raft/types.ts'
+import { type Fit, logBytesFor } from '../snapshots/context.ts'
 import type { ClusterMember } from './member.ts'
 import { Excluded } from './membership/exclusion.ts'
 import { deleteExpendable, reclaimableAt } from './membership/former-files.ts'
@@ -39,8 +40,6 @@ const retryMs = 20_000
 const reportMs = 500
 /** The numbers in the explanation are renewed this often, because each change of it is logged. */
 const explainMs = 60_000
-/** A new log takes two segments, each of a 32nd of the free space or 64 MiB. */
-const logBytesFor = (freeBytes: number): number => Math.min(128 << 20, freeBytes / 16)
 /** Encryption and partly used blocks make the files this much larger than the tables. */
 const fileOverhead = 1 + 1 / 128
 
@@ -85,18 +84,18 @@ export class SnapshotRoom {
   }
 
   /** @see SnapshotContext.room */
-  async consider(snapshotBytes: number, missingBytes: number): Promise<string> {
+  async consider({ snapshotBytes, missingBytes, excessBytes }: Fit): Promise<string | undefined> {
     const { member, directory, metadata, freeBytes, clock } = this.#context
-    if (missingBytes <= 0) {
-      this.#own = undefined
-      this.#obstacle = undefined
-      return ''
-    }
+    const isFull = excessBytes !== undefined
+    if (missingBytes <= 0 && !isFull) return this.#endShortage()
     const { formerBytes, allBytes, linkedBytes } = await reclaimableAt(directory, metadata)
-    if (formerBytes >= missingBytes) {
+    if (isFull ? formerBytes > 0 : formerBytes >= missingBytes) {
       await deleteExpendable(directory, metadata)
       return 'This member has deleted the files of its former id to make room.'
     }
+    if (isFull && excessBytes + linkedBytes > 0)
+      return this.#note({ state: 'too-small', snapshotBytes, missingBytes: excessBytes + linkedBytes, linkedBytes })
+    if (missingBytes <= 0) return this.#endShortage()
     const emptyBytes = freeBytes() + allBytes
     const lackingBytes = Math.ceil(snapshotBytes * fileOverhead + logBytesFor(emptyBytes) - emptyBytes)
     // Another id would gain nothing for a member that has applied no entry.
@@ -107,13 +106,20 @@ export class SnapshotRoom {
     const state = this.#obstacle === undefined ? 'returning' : 'blocked'
     const sentence = this.#note({ state, snapshotBytes, missingBytes, linkedBytes })
     const dueMs = Math.max(this.#attemptAtMs, (this.#own?.sinceMs ?? 0) + lastingMs)
-    if (!this.#isAttempting && clock.monotonicMs() >= dueMs) void this.#attempt(freeBytes() + missingBytes)
+    // The old tables have to go if they have filled the disk, also if the snapshot turns out to fit beside them.
+    const neededBytes = isFull ? emptyBytes : freeBytes() + missingBytes
+    if (!this.#isAttempting && clock.monotonicMs() >= dueMs) void this.#attempt(neededBytes)
     return sentence
   }
 
   close(): void {
     this.#isClosed = true
     this.#cancelReport()
+  }
+
+  #endShortage(): undefined {
+    this.#own = undefined
+    this.#obstacle = undefined
   }
 
   #note(shortage: Shortage): string {
@@ -149,7 +155,7 @@ export class SnapshotRoom {
     try {
       this.#obstacle = await this.#obstacleToReturn()
       if (this.#obstacle !== undefined || !isWanted()) return
-      await metadata.save({ lackOfRoom: { neededBytes } })
+      await metadata.save({ lackOfRoom: { neededBytes }, beginsWithSnapshot: true })
       if (!store.isHalted) store.fail(new Excluded('MUST_REJOIN', 'The disk has no room for a snapshot.', 'intact'))
     } catch (error) {
       this.#obstacle = `It cannot write cluster.json: ${(error as Error).message}.`
@@ -196,8 +202,8 @@ function explanationOf({ state, snapshotBytes, missingBytes, linkedBytes }: Shor
     return `${lack} beside the old tables. This member returns under a new id, and deletes them once it is admitted.`
   const links =
     linkedBytes === 0 ? '' : ` Checkpoints or backups keep ${mebibytes(linkedBytes)} of old tables by hard links.`
-  const remedy = `Nothing is deleted. Free that much space, or enlarge the disk.${links}`
+  const remedy = 'Nothing is deleted. Free that much space, or enlarge the disk.'
   return state === 'too-small'
-    ? `${lack}, even if this member gave up its tables. ${remedy}`
-    : `${lack} beside the old tables, and this member cannot return under a new id yet. ${obstacle} ${remedy}`
+    ? `${lack}, even if this member gave up its tables. ${remedy} Deleting that much data in the cluster helps too.${links}`
+    : `${lack} beside the old tables, and this member cannot return under a new id yet. ${obstacle} ${remedy}${links}`
 }

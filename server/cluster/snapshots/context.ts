@@ -7,6 +7,17 @@ import type { ReportedSnapshot } from '../../base/topology/position.ts'
 import type { Append, InstallSnapshot, LogIndex, NodeId, Status } from '../raft/types.ts'
 import type { StagingFiles } from './files.ts'
 
+/** How an offered snapshot fits on the disk of the receiver. */
+export interface Fit {
+  readonly snapshotBytes: number
+  /** The part of it that the receiver has. */
+  readonly heldBytes: number
+  /** The space that it lacks beside the old tables. It is not positive if the snapshot fits. */
+  readonly missingBytes: number
+  /** Only for a full member: the space that it would lack to work, with the snapshot in place of its tables. */
+  readonly excessBytes?: number
+}
+
 /** The methods are described in ClusterMember. */
 export interface SnapshotStore {
   readonly raftStatus: Status
@@ -21,6 +32,11 @@ export interface SnapshotStore {
     noteSnapshot(snapshot: ReportedSnapshot | undefined): void
     noteReceived(bytes: number): void
     noteSpooled(last: LogIndex | undefined): void
+  }
+  readonly fullFollower: {
+    /** Adds what a full member needs to the plain fit of an offer. */
+    fitOf(offer: ReadonlyMap<string, number>, plain: Fit): Promise<Fit>
+    noteInstalled(): void
   }
   receiveLogged(append: Omit<Append, 'entries'>, entries: readonly LogEntry[]): void
 }
@@ -45,10 +61,10 @@ export interface SnapshotContext {
   /** Resolves once the peer has accepted the snapshot. */
   readonly send: (message: InstallSnapshot, bytes: AsyncIterable<Uint8Array>) => Promise<void>
   /**
-   * Learns how much space each offered snapshot lacks, which is not positive if it fits. It may make room for the next
-   * offer, and resolves with an explanation for the log.
+   * Judges each offered snapshot, and resolves with an explanation for the log if there is no room for it. It may make
+   * room for the next offer.
    */
-  readonly room?: { consider(snapshotBytes: number, missingBytes: number): Promise<string> } | undefined
+  readonly room?: { consider(fit: Fit): Promise<string | undefined> } | undefined
   /** Whether a peer runs a version of varve that can neither resume a snapshot nor send one for the leader. */
   readonly isOutdated: (id: NodeId) => boolean
   /** The cluster version of a peer. Left out: all have the newest. */
@@ -61,3 +77,6 @@ export interface SnapshotContext {
 export const transfersMax = 2
 /** For how long the tables and the log of an interrupted snapshot are kept. */
 export const resumableMs = 300_000
+
+/** A new log takes two segments, each of a 32nd of the free space or 64 MiB. */
+export const logBytesFor = (freeBytes: number): number => Math.min(128 << 20, freeBytes / 16)

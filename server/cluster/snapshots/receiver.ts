@@ -3,13 +3,19 @@ import { type Fields, isCount, noop } from '../../../lib/internal/base.ts'
 import type { IncomingSnapshot } from '../../../lib/internal/member.ts'
 import { countOf } from '../../base/peers/calls.ts'
 import { type InstallSnapshot, type NodeId, none } from '../raft/types.ts'
-import { resumableMs, type SnapshotContext } from './context.ts'
+import { type Fit, resumableMs, type SnapshotContext } from './context.ts'
 import { Spool } from './spool.ts'
-import { offerOf, Staging } from './staging.ts'
+import { type Offer, offerOf, Staging } from './staging.ts'
 import { Chunks, readHead } from './stream.ts'
 
 /** After a transfer has filled the disk, the next one needs this share of its size to spare, so that it ends otherwise. */
 const spareShares = { first: 1 / 64, most: 1 / 8 }
+
+/** For a member that cannot make room. */
+const fixedRoom = {
+  consider: async ({ missingBytes, excessBytes = 0 }: Fit) =>
+    Math.max(missingBytes, excessBytes) > 0 ? 'Free some space.' : undefined
+}
 
 export class Receiver {
   readonly #context: SnapshotContext
@@ -54,6 +60,7 @@ export class Receiver {
         this.#spool.stop()
       }
       await installed
+      store.fullFollower.noteInstalled()
       await this.#spool.load()
       if (!this.#spool.replay()) await this.#spool.clear()
       this.#lastFailure = ''
@@ -84,15 +91,18 @@ export class Receiver {
     const offer = new Map((tables as [unknown, unknown][]).map(([name, bytes]) => [String(name), countOf(bytes)]))
     const offsets = await this.#staging.prepare(offer)
     if (isCount(index)) await this.#spool.dropUpTo(index)
-    await this.#checkRoom(sumOf(offer.values()), sumOf(offsets))
+    await this.#checkRoom(offer, sumOf(offsets))
     return { offsets, takesAnyOrder: true }
   }
 
-  async #checkRoom(bytes: number, heldBytes: number): Promise<void> {
-    const { member, room } = this.#context
-    const missingBytes = Math.ceil(bytes * (1 + this.#spareShare) - heldBytes - (await member.spaceBytes()))
-    const explanation = (await room?.consider(bytes, missingBytes)) ?? 'Free some space.'
-    if (missingBytes > 0) throw new Error(`The disk has no room for the snapshot. ${explanation}`)
+  async #checkRoom(offer: Offer, heldBytes: number): Promise<void> {
+    const { member, store, room = fixedRoom } = this.#context
+    const snapshotBytes = sumOf(offer.values())
+    const missingBytes = Math.ceil(snapshotBytes * (1 + this.#spareShare) - heldBytes - (await member.spaceBytes()))
+    const explanation = await room.consider(
+      await store.fullFollower.fitOf(offer, { snapshotBytes, heldBytes, missingBytes })
+    )
+    if (explanation !== undefined) throw new Error(`The disk has no room for the snapshot. ${explanation}`)
   }
 
   async #stage(source: NodeId, bytes: Chunks): Promise<{ incoming: IncomingSnapshot; leader: NodeId }> {

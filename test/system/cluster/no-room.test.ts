@@ -38,15 +38,22 @@ class SmallDisks {
   readonly formerIds = new Map<number, string>()
   readonly #options: Partial<NodeOptions>
   #keepsLog = true
+  #keepsAll = false
 
   private constructor(site: Site, options: Partial<NodeOptions>) {
     this.site = site
     this.#options = options
   }
 
-  /** The members from 4 on are added with a token. */
-  static async of(count: number, as: 'voter' | 'replica' = 'voter', options = {}): Promise<SmallDisks> {
+  /** The members from 4 on are added with a token. `keepsAll`: members 1 and 2 never shorten their logs. */
+  static async of(
+    count: number,
+    as: 'voter' | 'replica' = 'voter',
+    options = {},
+    keepsAll = false
+  ): Promise<SmallDisks> {
     const disks = new SmallDisks(await Site.empty(), options)
+    disks.#keepsAll = keepsAll
     const { site } = disks
     await Promise.all([1, 2, 3].map((n) => disks.start(n)))
     for (let n = 4; n <= count; n++) await disks.start(n, await site.invite(n, as))
@@ -70,7 +77,9 @@ class SmallDisks {
     const onOpen = (member: Member): void => {
       const keepFrom = member.keepFrom.bind(member)
       member.spaceBytes = async () => freeBytes()
-      member.keepFrom = (index) => keepFrom(this.#keepsLog ? index : Number.POSITIVE_INFINITY)
+      member.emptyBytes = async () => freeBytes() + usedBytes(this.site.directory(n))
+      member.keepFrom = (index) =>
+        keepFrom(this.#keepsAll && n < 3 ? 1 : this.#keepsLog ? index : Number.POSITIVE_INFINITY)
       this.members.set(n, member)
     }
     const onSnapshot: NodeOptions['onSnapshot'] = (event) =>
@@ -95,19 +104,49 @@ class SmallDisks {
     for (const n of numbers) this.sizes.set(n, usedBytes(site.directory(n)) + dataBytes / 3)
   }
 
+  /** The member has no room for the next write, which the others keep in their logs. */
+  async fillUp(n: number): Promise<void> {
+    const { site } = this
+    this.#keepsLog = true
+    for (const member of this.members.values()) member.keepFrom(1)
+    this.formerIds.set(n, site.node(n).view.ownId)
+    this.sizes.set(n, usedBytes(site.directory(n)) + dataBytes / 12)
+    await site.until(() => !site.node(n).store.leadership.isLeader)
+    await site.put('excess', randomBytes(dataBytes).toString('base64'))
+    await site.until(() => this.shortageOf(n)?.state === 'too-small')
+  }
+
+  /** Deletes all values but the first `count`, and lets the other members give their space back. */
+  async keepOnly(count: number, full: number): Promise<void> {
+    const { site } = this
+    const size = this.sizes.get(full) as number
+    // No snapshot fits before it has its final size.
+    this.sizes.set(full, 0)
+    const keys = ['excess', ...values.map((_, i) => `key ${i}`).slice(count)]
+    await site.atLeader(({ store }) => store.write(keys.map((key) => ({ type: 'del', key: Buffer.from(key) }))))
+    await site.put('last', 'yes')
+    for (const n of [...site.nodes.keys()].filter((one) => one !== full)) {
+      await site.get(n, 'last')
+      await this.members.get(n)?.flush()
+      await this.members.get(n)?.database.compact()
+    }
+    this.sizes.set(full, size)
+  }
+
   /** What another member knows. */
   shortageOf(n: number) {
     const { view } = this.site.node(1)
     return view.shortageOf(view.members.find(({ name }) => name === String(n))?.id ?? '')
   }
 
-  async expectBack(n: number, id: 'same id' | 'new id'): Promise<void> {
+  async expectBack(n: number, id: 'same id' | 'new id', count = values.length): Promise<void> {
     const { site } = this
     await site.until(
       () => site.nodes.has(n) && this.members.get(n)?.database.getSync(Buffer.from('last')) !== undefined
     )
     expect(site.node(n).view.ownId === this.formerIds.get(n) ? 'same id' : 'new id').toBe(id)
-    for (const [i, value] of values.entries()) expect((await site.get(n, `key ${i}`)) === value).toBe(true)
+    for (const [i, value] of values.entries())
+      expect((await site.get(n, `key ${i}`)) === (i < count ? value : undefined)).toBe(true)
     await site.until(() => this.shortageOf(n) === undefined)
   }
 }
@@ -192,6 +231,61 @@ test('a member that the majority needs keeps its id and its tables', async () =>
   expect(site.node(3).view.ownId).toBe(disks.formerIds.get(3))
   await disks.start(2)
   await disks.expectBack(3, 'new id')
+})
+
+const smallReserve = { engine: { memtableBytes: 128 << 10, limits: { diskReserveBytes: dataBytes / 6 } } }
+
+test('a full follower gets no tables until deletes let them fit, also after a restart', async () => {
+  const disks = await SmallDisks.of(3, 'voter', smallReserve)
+  const { site } = disks
+  await disks.fillUp(3)
+  await site.says(/^3: .*MiB are missing.*Deleting/)
+  await site.stop(3)
+  await disks.start(3)
+  await site.until(() => site.node(3).view.shortageOf(site.node(3).view.ownId)?.state === 'too-small')
+  expect(site.node(3).view.snapshotCounts?.receivedBytes).toBe(0)
+  await disks.keepOnly(4, 3)
+  await disks.expectBack(3, 'new id', 4)
+  await site.voters(1, 2, 3)
+  expect(existsSync(join(site.directory(3), 'former'))).toBe(false)
+})
+
+test('a full follower that has given up its tables does not fill its disk from the whole log again', async () => {
+  const disks = await SmallDisks.of(3, 'voter', smallReserve, true)
+  const { site } = disks
+  await disks.fillUp(3)
+  await disks.keepOnly(4, 3)
+  const returns = (): number => site.said.filter((line) => line.includes('old tables were deleted')).length
+  await site.until(() => returns() > 0 && site.nodes.has(3))
+  await site.stop(3)
+  await disks.start(3)
+  await site.until(() => returns() > 1 || (site.nodes.get(3)?.view.snapshotCounts?.receivedBytes ?? 0) > 0)
+  expect([returns(), disks.members.get(1)?.log.firstIndex]).toEqual([1, 1])
+  await disks.expectBack(3, 'new id', 4)
+})
+
+test('a full follower keeps its id if the snapshot fits beside its tables', async () => {
+  const disks = await SmallDisks.of(3, 'voter', smallReserve)
+  await disks.fillUp(3)
+  await disks.keepOnly(0, 3)
+  await disks.expectBack(3, 'same id', 0)
+})
+
+test('a full follower keeps its tables and its vote if the disk of the leader is lost', async () => {
+  const disks = await SmallDisks.of(3, 'voter', smallReserve)
+  const { site } = disks
+  await disks.fillUp(3)
+  const lost = await site.atLeader(async (leader) => (leader === site.node(1) ? 1 : 2))
+  await disks.keepOnly(4, 3)
+  const tables = tablesIn(site.directory(3))
+  await site.stop(lost)
+  site.wipe(lost)
+  await site.says(/^3: .*Only [01] of 3 voters/)
+  expect(site.node(3).view.ownId).toBe(disks.formerIds.get(3))
+  expect(tablesIn(site.directory(3))).toEqual(tables)
+  disks.sizes.delete(3)
+  await disks.start(lost)
+  await disks.expectBack(3, 'same id', 4)
 })
 
 test('a member that is not admitted continues under its id', { tags: 'long' }, async () => {

@@ -126,6 +126,7 @@ const storeOf = (id: number, member: Member): SnapshotStore => ({
   },
   receiving: () => {},
   takeTables: async () => false,
+  fullFollower: { fitOf: async (_, plain) => plain, noteInstalled: () => {} },
   catchUps: { noteSnapshot: () => {}, noteReceived: () => {}, noteSpooled: (last) => void world.onSpooled(last) },
   receiveLogged: ({ index, logTerm }, entries) => {
     if (index !== member.log.lastIndex || logTerm !== member.log.term(index)) return
