@@ -3,6 +3,7 @@
 import { isVoter } from '../../../cluster/raft/membership.ts'
 import { pickOf, type Random } from '../../random.ts'
 import { type Phase, until } from '../../runner.ts'
+import { Violation } from '../../violation.ts'
 import type { ProductionCluster } from '../cluster.ts'
 import type { ProductionNode } from '../node.ts'
 import type { Operator } from '../operator.ts'
@@ -52,6 +53,7 @@ export class Lasting {
     if (network !== undefined) yield* this.#onPaths(network)
     else if (event === 'join') yield* this.#join(this.#follower())
     else if (event === 'absence' || event === 'full') yield* this.#absence()
+    else if (event === 'deletes') yield* this.#deletes()
     else if (event === 'restart') yield* this.#restart()
     else yield* this.#endure()
     load.isStopped = true
@@ -160,14 +162,10 @@ export class Lasting {
     const cluster = this.#cluster
     const load = this.#load
     const { event, missedBytes, diskBytes } = this.#conditions
-    const node = (event === 'full' && this.#random.chance(50) && cluster.leader) || this.#follower()
+    // Half of the reserve is left.
+    const node = event === 'full' ? this.#fillDisk(diskBytes / 16) : this.#follower()
     const before = load.writtenBytes
     if (event === 'absence') cluster.kill(node)
-    else {
-      // Half of the reserve is left.
-      node.host.resize(diskBytes - node.host.freeBytes + Math.round(diskBytes / 16))
-      if (node === cluster.leader) this.#availability.allowElection()
-    }
     // Half of what the log keeps by the manual, because the free space varies.
     const keptBytes = Math.min(...cluster.nodes.flatMap((one) => (one === node ? [] : one.host.freeBytes))) / 16
     yield this.#checked('the missed writes', () => load.writtenBytes >= before + missedBytes)
@@ -176,6 +174,48 @@ export class Lasting {
     cluster.restart(node)
     const lackedBytes = load.writtenBytes - before
     yield* this.#return(node, missedBytes <= keptBytes ? lackedBytes : Math.max(lackedBytes, this.#tableBytes))
+  }
+
+  /** Leaves this much space on the disk of the leader or of a follower. */
+  #fillDisk(freeBytes: number): ProductionNode {
+    const { leader } = this.#cluster
+    const { diskBytes } = this.#conditions
+    const node = (this.#random.chance(50) && leader) || this.#follower()
+    node.host.resize(diskBytes - node.host.freeBytes + Math.round(freeBytes))
+    if (node === leader) this.#availability.allowElection()
+    return node
+  }
+
+  *#deletes(): Generator<Phase> {
+    const cluster = this.#cluster
+    const load = this.#load
+    const { missedBytes, interruptions, diskBytes } = this.#conditions
+    // The reserve is left, and the member uses half of it.
+    const node = this.#fillDisk(diskBytes / 8)
+    load.isGrowing = true
+    const endBytes = load.writtenBytes + diskBytes / 16 + missedBytes
+    const snapshotBytes = (): number => cluster.bandwidth.bytesTo(node.id).snapshots
+    const before = snapshotBytes()
+    yield this.#checked('the missed writes', () => load.writtenBytes >= endBytes, 60_000)
+    yield* this.#changeLeader(node)
+    if (interruptions > 0) {
+      cluster.kill(node)
+      yield this.#pass(restartMs)
+      cluster.restart(node)
+    }
+    yield this.#pass(5_000)
+    if (snapshotBytes() > before)
+      throw new Violation('catching up is economical', `Node ${node.id} got tables for which it has no room.`)
+    void load.shrink()
+    // The leader has to compact first, and may flush for that only after half a minute.
+    const hasRecovered = (): boolean => this.#hasCaughtUp(node) && node.member?.refusal === undefined
+    yield this.#checked(`an end of the full disk of node ${node.id}`, hasRecovered, 60_000)
+    node.host.resize(diskBytes)
+  }
+
+  #hasCaughtUp(node: ProductionNode): boolean {
+    const status = this.#cluster.leader?.store?.raftStatus
+    return status !== undefined && isVoter(status.membership, node.id) && node.applied >= status.commit - lagMax
   }
 
   get #tableBytes(): number {
@@ -195,10 +235,7 @@ export class Lasting {
     const gainedPerMs = (Math.min(linkBytesPerSecond, snapshotBytesPerSecond) - writtenBytesPerSecond) / 1_000
     // A call to a process that has ended takes 5 s to fail.
     const withinMs = Math.round(10_000 + (3 * lackedBytes) / gainedPerMs)
-    const hasCaughtUp = (): boolean => {
-      const status = cluster.leader?.store?.raftStatus
-      return status !== undefined && isVoter(status.membership, node.id) && node.applied >= status.commit - lagMax
-    }
+    const hasCaughtUp = (): boolean => this.#hasCaughtUp(node)
     for (let done = 1; done <= interruptions; done++) {
       const bytes = (0.8 * lackedBytes * done) / interruptions
       yield this.#checked('a part of the snapshot', () => catchUp.snapshotBytes >= bytes || hasCaughtUp(), withinMs)

@@ -1,5 +1,6 @@
 // Load: overwrites random keys at a constant rate, whether or not earlier writes are answered, and notes when writes are
 // acknowledged. The clients of the simulation work beside it, and their histories are the ones that are checked.
+import { noop } from '../../../../lib/internal/base.ts'
 import type { Random } from '../../random.ts'
 import type { ProductionCluster } from '../cluster.ts'
 
@@ -8,6 +9,9 @@ export const valueBytes = 8 << 10
 const filledAtOnce = 8
 /** Further writes are left out while this many are not answered. */
 const openMax = 32
+const keptKeys = 4
+
+const keyOf = (key: number): Buffer => Buffer.from(`load ${key}`)
 
 export class Load {
   /** The bytes of all acknowledged values of the usual size. */
@@ -16,9 +20,11 @@ export class Load {
   /** The error of the last write that has failed. */
   lastError = ''
   isStopped = false
+  /** Each write adds a key, until `shrink`. */
+  isGrowing = false
   readonly #cluster: ProductionCluster
   readonly #random: Random
-  readonly #keys: number
+  #keys: number
   #serial = 0
   #filled = 0
   #open = 0
@@ -44,8 +50,21 @@ export class Load {
 
   start(bytesPerSecond: number): void {
     if (this.isStopped) return
-    if (this.#open < openMax) void this.#write([this.#random.below(this.#keys)])
+    if (this.#open < openMax) void this.#write([this.isGrowing ? this.#keys++ : this.#random.below(this.#keys)])
     this.#cluster.scheduler.after(Math.round((1_000 * valueBytes) / bytesPerSecond), () => this.start(bytesPerSecond))
+  }
+
+  /** Deletes all keys but the first few, to which the later writes go. Resolves once that is acknowledged. */
+  async shrink(): Promise<void> {
+    const deletes = Array.from({ length: this.#keys }, (_, key) => ({ type: 'del', key: keyOf(key) }) as const)
+    this.#keys = keptKeys
+    this.isGrowing = false
+    for (let isDone = false; !isDone; await this.#cluster.scheduler.pass(10)) {
+      const { leader } = this.#cluster
+      const written = leader?.store?.write(deletes.slice(keptKeys))
+      leader?.host.wake()
+      isDone = (await written?.then(() => true, noop)) === true
+    }
   }
 
   /** Resolves to whether the value was acknowledged. */
@@ -57,7 +76,7 @@ export class Load {
     const { leader, scheduler } = this.#cluster
     if (leader?.store === undefined) return false
     const value = Buffer.alloc(bytes, `${++this.#serial} `)
-    const written = leader.store.write(keys.map((key) => ({ type: 'put', key: Buffer.from(`load ${key}`), value })))
+    const written = leader.store.write(keys.map((key) => ({ type: 'put', key: keyOf(key), value })))
     leader.host.wake()
     this.#open++
     try {

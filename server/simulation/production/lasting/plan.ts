@@ -31,6 +31,7 @@ export interface Conditions {
    *   outage    all members end, and start again
    *   restart   as many members as a majority can spare are down, and one of the others starts again
    *   full      the disk of a member is full while `missedBytes` are written, and is then enlarged
+   *   deletes   the disk of a member fills up, the data grows by `missedBytes`, and nearly all of it is then deleted
    *   join      a follower loses its disk, and joins under a new id
    *   absence   a follower is down while `missedBytes` are written, and returns
    *
@@ -40,7 +41,7 @@ export interface Conditions {
    *   value      a large value is written
    *   drops      some paths begin to drop large packets
    */
-  readonly event: 'nothing' | 'failover' | 'outage' | 'restart' | 'full' | 'join' | 'absence' | NetworkEvent
+  readonly event: 'nothing' | 'failover' | 'outage' | 'restart' | 'full' | 'deletes' | 'join' | 'absence' | NetworkEvent
   /** Without it, all paths between members are short and alike. */
   readonly network?: NetworkPlan
   readonly dataBytes: number
@@ -56,7 +57,7 @@ export interface Conditions {
   /** The size of each disk; 0: it has no limit. */
   readonly diskBytes: number
   readonly missedBytes: number
-  /** How often the member that catches up is killed during its snapshot. */
+  /** How often the member that catches up is killed during its snapshot, or while its disk is full. */
   readonly interruptions: number
   /** What happens to the leader during the absence, or else during the snapshot. */
   readonly leaderChange: 'none' | 'transfer' | 'restart'
@@ -167,7 +168,16 @@ const classes: Readonly<Record<string, (random: Random) => Partial<Conditions>>>
       'all'
     ] as const)
     return { event: 'drops', network: { ...usualNetwork, droppingPaths, delayMs: random.oneOf([0, 5, 25]) } }
-  }
+  },
+  // The log keeps what the member misses, or moves on.
+  deletes: (random) => ({
+    ...transfer(random, 20),
+    event: 'deletes',
+    diskBytes: random.oneOf([12, 20]) * KiB * KiB,
+    missedBytes: random.between(500, 2_000) * KiB,
+    interruptions: random.below(2),
+    leaderChange: random.oneOf(['none', 'transfer', 'restart'])
+  })
 }
 
 interface LastingClass {
