@@ -259,6 +259,7 @@ class NodeParts {
       tickMs,
       atEnd: (call) => turn.atEnd(call),
       freeBytes: this.#freeBytes,
+      beginsWithSnapshot: this.#metadata.state.beginsWithSnapshot,
       peers: contacts,
       onFailure: (error) => this.#failed(asExclusion(error)),
       onRole: () => this.#roleChanged(),

@@ -100,7 +100,7 @@ function shortageText(name: string, { state, snapshotBytes, missingBytes, linked
     return `${lack} It can delete its old tables only once the other members can admit it again. Bring all of them online, or enlarge its disk.`
   const linked =
     linkedBytes > 0 ? ` Checkpoints or backups on that disk hold ${sizeText(linkedBytes)} of its old tables.` : ''
-  return `${lack} Free space on its disk, or enlarge it.${linked}`
+  return `${lack} Free space on its disk, enlarge it, or delete data. It then returns by itself.${linked}`
 }
 
 const troubleTexts = {
