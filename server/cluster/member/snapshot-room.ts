@@ -35,6 +35,8 @@ export interface SnapshotRoomContext {
 
 /** A compaction takes space for a moment, so a shortage has to last this long. */
 const lastingMs = 1_000
+/** The same for a full disk. Another program may have filled it for a moment, and the log then still serves. */
+const fullLastingMs = 15_000
 /** The pause after a failed return, in which the member votes. */
 const retryMs = 20_000
 const reportMs = 500
@@ -105,7 +107,7 @@ export class SnapshotRoom {
     }
     const state = this.#obstacle === undefined ? 'returning' : 'blocked'
     const sentence = this.#note({ state, snapshotBytes, missingBytes, linkedBytes })
-    const dueMs = Math.max(this.#attemptAtMs, (this.#own?.sinceMs ?? 0) + lastingMs)
+    const dueMs = Math.max(this.#attemptAtMs, (this.#own?.sinceMs ?? 0) + (isFull ? fullLastingMs : lastingMs))
     // The old tables have to go if they have filled the disk, also if the snapshot turns out to fit beside them.
     const neededBytes = isFull ? emptyBytes : freeBytes() + missingBytes
     if (!this.#isAttempting && clock.monotonicMs() >= dueMs) void this.#attempt(neededBytes)
