@@ -285,7 +285,10 @@ export class ProductionNode {
 
   /** Sends the tables to a node that has to replace its own. If this fails, the node asks again. */
   sendTables(to: NodeId, index: LogIndex): void {
-    this.#now(() => this.#transfers?.sendTables(to, index))
+    this.#now(() => {
+      if (this.#snapshots === undefined) this.#transfers?.sendTables(to, index)
+      else this.#snapshots.snapshots.sendTables(to, { index })
+    })
   }
 
   /** Reads all tables, so that the member finds and replaces damaged ones. */

@@ -192,6 +192,9 @@ export class Lasting {
     const { missedBytes, interruptions, diskBytes } = this.#conditions
     // The reserve is left, and the member uses half of it.
     const node = this.#fillDisk(diskBytes / 8)
+    // On larger disks, the log keeps all that the member misses.
+    const othersBytes = this.#random.oneOf([1, 32, 32]) * diskBytes
+    for (const other of cluster.nodes) if (other !== node) other.host.resize(othersBytes)
     load.isGrowing = true
     const endBytes = load.writtenBytes + diskBytes / 16 + missedBytes
     const snapshotBytes = (): number => cluster.bandwidth.bytesTo(node.id).snapshots

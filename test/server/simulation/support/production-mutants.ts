@@ -393,6 +393,11 @@ export const lastingMutants: readonly Mutant[] = [
     ]
   },
   {
+    name: 'waits with a full disk for the deletes in the log',
+    seedClass: 'deletes',
+    edits: [{ file: 'server/cluster/member/full-follower.ts', find: 'request(leader, index)', replace: '' }]
+  },
+  {
     name: 'keeps its leadership although its entries do not arrive',
     seedClass: 'packets',
     edits: [
