@@ -1,4 +1,4 @@
-// RemovalWait: lets writers wait while the background removal of data is behind. Eviction and the orphan GC each have one.
+// RemovalWait: lets writers wait while the background removal of data is behind. Eviction and each RemovalPace have one.
 // All writers share one promise, which resolves after a second at the latest. So a removal that is stuck slows a loop of
 // awaited writes to one a second, but does not stop it.
 

@@ -32,6 +32,9 @@ export class ServedIndexes {
     return this.#components.spaces.hasDerived(spaceName === undefined ? this.#spaceNames : [spaceName])
   }
 
+  /** @see SweepPace.noteWritten */
+  readonly noteWritten = (units: number): void => this.#components.orphanGc.sweeps?.noteWritten(units)
+
   /** Has to precede a batch that leaves the index entries of a deleted range to a sweep. */
   sweepRange(spaceName: string, range: Range): void {
     const { spaces, time } = this.#components

@@ -17,6 +17,7 @@ export {
   noteOnlyRanges,
   noteOrphans,
   noteOutdated,
+  noteSweepFrom,
   noteSwept,
   putNewIndex,
   recordPrefix,
@@ -66,7 +67,8 @@ export { RangeSweep } from '../indexes/write/range-sweep.ts'
 export { isNewValue, RefusedWrite, undeclaredError } from '../indexes/write/refusals.ts'
 export { rangeOf, retried, spanOf, stepCounter, stepUnits } from '../indexes/write/slices.ts'
 export { type IndexStatus, statusOf, statusOfFunction } from '../indexes/write/status.ts'
-export { sweepStep } from '../indexes/write/sweep.ts'
+export { sweepPositionOf, sweepStep } from '../indexes/write/sweep.ts'
+export { rangesMax, SweepPace } from '../indexes/write/sweep-pace.ts'
 export { SweptTerms } from '../indexes/write/swept-terms.ts'
 export { verifyIndex } from '../indexes/write/verify.ts'
 export { allowWorkOn, workOn } from '../indexes/write/work.ts'

@@ -8,6 +8,7 @@ import { PassDriver } from '../../base/pass-driver.ts'
 import { rest } from '../../base/rest.ts'
 import { timers } from '../../base/timers.ts'
 import { totalsOf } from '../../engine/tree/totals.ts'
+import type { SweepPace } from '../../indexes/write/sweep-pace.ts'
 import type { DatabaseSize } from '../structures/orphan-pace.ts'
 import type { CollectionsContext } from './context.ts'
 import { removalPauseMs } from './field-removal.ts'
@@ -22,6 +23,8 @@ const unpacedBytes = 2 ** 20
 export class OrphanGc {
   /** @see Database.leaveExpiredFieldsIn */
   servedSpaces: readonly string[] = []
+  /** Undefined until an index has had a deleted range to sweep. */
+  sweeps: SweepPace | undefined
   readonly #context: CollectionsContext
   #orphans: LocalOrphanPass | undefined
   #orphanDriver: PassDriver | undefined
@@ -46,7 +49,7 @@ export class OrphanGc {
     const context = this.#context
     if (this.#isEnded || context.dataFormat < features.collections.format || context.applier !== undefined) return
     this.#inheritedBytes ??= this.writtenBytes() === 0 ? this.size().dataBytes % unpacedBytes : 0
-    context.writer.backpressure.keepUpWithOrphans = () => this.keepUp()
+    context.writer.backpressure.keepUpWithOrphans = this.#keepUpUnlessPaused
     this.#orphanDriver ??= this.#drive('sweeping collections', passMs, () => {
       // Creating it earlier would make each `open` load the code of collections.
       this.#orphans ??= this.#createOrphanPass()
@@ -58,8 +61,25 @@ export class OrphanGc {
     this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => pass)
   }
 
-  /** @see OrphanPace.keepUp */
+  /** Makes the writers keep to the pace of the sweeps of indexes too. */
+  paceSweeps(pace: SweepPace): SweepPace {
+    const { backpressure } = this.#context.writer
+    this.sweeps = pace
+    backpressure.keepUpWithOrphans = this.#keepUpUnlessPaused
+    backpressure.keepUpNow = () => pace.keepUpNow()
+    return pace
+  }
+
+  /** Has to follow writes. Returns what the writers have to wait for, if a removal of orphans is behind. */
   keepUp(): Promise<void> | undefined {
+    const collections = this.#keepUpWithCollections()
+    return this.sweeps?.keepUp()?.then(() => collections) ?? collections
+  }
+
+  // The write may be that of the caller of `pause`, which ends the pause only afterwards.
+  readonly #keepUpUnlessPaused = (): Promise<void> | undefined => (this.isPaused() ? undefined : this.keepUp())
+
+  #keepUpWithCollections(): Promise<void> | undefined {
     if (this.#isEnded || this.#orphanDriver === undefined || this.writtenBytes() < unpacedBytes) return undefined
     try {
       this.#orphans ??= this.#createOrphanPass()

@@ -3,13 +3,13 @@
 // it is enough to limit the bytes that are written during a pass.
 //
 // Each step allows some further bytes. When they are written, the next step runs at once. If the steps fall behind by
-// more than the *slack*, writers wait.
+// more than the slack, writers wait (base/removal-pace.ts).
 //
 // A process may end long before its first pass does. So that pass begins at an arbitrary owner, and the slack is small at
 // first. Many short processes then remove as much as one long process does.
 
 import type { Cancel } from '../../base/clock.ts'
-import { RemovalWait } from '../../base/removal-wait.ts'
+import { RemovalPace } from '../../base/removal-pace.ts'
 import { isOwnerKey, ownerKey } from './subkeys.ts'
 
 export interface DatabaseSize {
@@ -54,9 +54,8 @@ export class OrphanPace {
   readonly #host: PaceHost
   /** Makes a step, and resolves to false if it was put off. The very first step has to begin at `start`. */
   readonly #step: (start?: Uint8Array) => Promise<boolean>
-  readonly #writersWait: RemovalWait
-  /** The `writtenBytes` at which the next step is due. After a failure it is Infinity, until a step succeeds. */
-  #dueBytes = passBytesMin
+  /** It counts bytes. After a failure it allows Infinity, until a step succeeds. */
+  readonly #pace: RemovalPace
   #slackBytes = passBytesMin
   #pass = newPass(Number.NEGATIVE_INFINITY)
   #lastPass = newPass(0)
@@ -66,26 +65,28 @@ export class OrphanPace {
   constructor(host: PaceHost, step: (start?: Uint8Array) => Promise<boolean>) {
     this.#host = host
     this.#step = step
-    this.#writersWait = new RemovalWait(host)
+    const written = (): number => host.writtenBytes()
+    const slack = (): number => Math.min(this.#slackBytes, slackShare * written())
+    this.#pace = new RemovalPace({ written, slack, after: (ms, call) => host.after(ms, call) }, passBytesMin)
   }
 
   /** Has to follow writes. Starts the steps that they have made due, and returns what the writers have to wait for. */
   keepUp(): Promise<void> | undefined {
-    if (this.#lagBytes < 0 || !this.#host.mayRun()) return undefined
+    if (!this.#pace.isDue || !this.#host.mayRun()) return undefined
     const start = this.#hasBegun ? undefined : this.#begin()
     // The steps begin in a microtask, because the caller may be within a write.
     this.#running ??= Promise.resolve().then(() => this.#catchUp(start))
-    return this.#isBehind ? this.#writersWait.join() : undefined
+    return this.#pace.wait()
   }
 
   /** Asks no steps for the writes so far. */
   reset(): void {
-    this.#dueBytes = this.#host.writtenBytes() + passBytesMin
+    this.#pace.allowed = this.#host.writtenBytes() + passBytesMin
   }
 
   noteStep({ next, owners, orphans }: Visit, beginsPass: boolean): void {
     const writtenBytes = this.#host.writtenBytes()
-    if (this.#dueBytes === Number.POSITIVE_INFINITY) this.#dueBytes = writtenBytes
+    if (this.#pace.allowed === Number.POSITIVE_INFINITY) this.#pace.allowed = writtenBytes
     this.#hasBegun = true
     if (beginsPass) [this.#lastPass, this.#pass] = [this.#pass, newPass(writtenBytes)]
     const pass = this.#pass
@@ -100,24 +101,16 @@ export class OrphanPace {
     const isQuiet = pass.orphans + last.orphans <= rareShares[kind] * (pass.owners + last.owners)
     const allowedBytes = owners * Math.min(Math.max(fairBytes, isQuiet ? visitBytes.quiet : 0), visitBytes.most)
     // Steps that run ahead of the writes allow no more than one does.
-    this.#dueBytes = Math.max(this.#dueBytes, Math.min(this.#dueBytes, writtenBytes) + allowedBytes)
+    this.#pace.allowed = Math.max(this.#pace.allowed, Math.min(this.#pace.allowed, writtenBytes) + allowedBytes)
     const leastPassBytes = isQuiet && !hasCache ? Math.min(passBytes, quietPassBytesMax) : passBytesMin
-    if (next === undefined) this.#dueBytes = Math.max(this.#dueBytes, pass.begunBytes + leastPassBytes)
+    if (next === undefined) this.#pace.allowed = Math.max(this.#pace.allowed, pass.begunBytes + leastPassBytes)
     this.#slackBytes = Math.max(passBytesMin, slackShare * passBytes)
-  }
-
-  get #lagBytes(): number {
-    return this.#host.writtenBytes() - this.#dueBytes
-  }
-
-  get #isBehind(): boolean {
-    return this.#lagBytes > Math.min(this.#slackBytes, slackShare * this.#host.writtenBytes())
   }
 
   /** Returns the position of the first step. It differs whenever the size of the data does. */
   #begin(): Uint8Array {
     this.#hasBegun = true
-    this.#dueBytes -= passBytesMin
+    this.#pace.allowed -= passBytesMin
     const hash = Math.imul(this.#host.size().dataBytes, 0x9e3779b1)
     const start = ownerKey(Uint8Array.of(hash >>> 24, hash >>> 16, hash >>> 8))
     this.#pass.startShare = shareBefore(start)
@@ -126,13 +119,13 @@ export class OrphanPace {
 
   async #catchUp(start: Uint8Array | undefined): Promise<void> {
     try {
-      while (this.#lagBytes >= 0 && (await this.#step(start))) if (!this.#isBehind) this.#writersWait.end()
+      while (this.#pace.isDue && (await this.#step(start))) this.#pace.releaseIfCaughtUp()
     } catch {
       // The timer of the pass repeats the step, and reports an error that lasts.
-      this.#dueBytes = Number.POSITIVE_INFINITY
+      this.#pace.allowed = Number.POSITIVE_INFINITY
     }
     this.#running = undefined
-    this.#writersWait.end()
+    this.#pace.release()
   }
 }
 

@@ -52,8 +52,10 @@ const mergeCostOf = (bytes: number, operations: number): number => Math.min(byte
 export class Backpressure {
   /** The bytes of all written records. */
   writtenBytes = 0
-  /** Returns what writers have to wait for, if the removal of dead collections is behind. */
+  /** Returns what writers have to wait for, if the removal of dead collections or the sweep of an index is behind. */
   keepUpWithOrphans: (() => Promise<void> | undefined) | undefined
+  /** Has to follow a synchronous write, which cannot wait. Makes the steps of the sweeps that are behind. */
+  keepUpNow: (() => void) | undefined
   /** Set by the archiver while it does not know that its archive is its own. A rejection fails the writers of a record. */
   beforeAnswer: (() => Promise<void>) | undefined
   /** If it is not 0, the first writers wait for the flushes that are due, and for compactions of this many bytes. */

@@ -258,6 +258,7 @@ export class Writer {
     this.#queuedSequence += batch.operations
     const isDurable = sync || durability === 'sync'
     this.#recordWriter.writeSync({ isDurable, isOwn: this.#isOwn, eviction: undefined }, batch)
+    this.#recordWriter.backpressure.keepUpNow?.()
   }
 
   #whileUnfinished<Result>(work: () => Result): Result {

@@ -136,6 +136,7 @@ export function* deriveChanges(
       noteMiss(error, fetches)
     }
   }
+  derivation.onWritten = context.orphanGc.sweeps?.noteWritten
   const seen = keys.length < 2 ? undefined : new Set<string>()
   const counter = fetches && new BatchCounter()
   for (const key of keys) {

@@ -40,7 +40,12 @@ class TimedCounter implements WorkCounter {
   }
 }
 
-type Step<Result> = (at: IndexSource, sink: Sink, counter: WorkCounter, mayBlock: boolean) => Result
+export type Step<Result> = (at: IndexSource, sink: Sink, counter: WorkCounter, mayBlock: boolean) => Result
+
+interface Begun<Result> {
+  readonly result: Result
+  readonly written: Promise<void>
+}
 
 export class StepRunner {
   readonly store: IndexStore
@@ -76,6 +81,13 @@ export class StepRunner {
 
   /** Runs a step, and repeats it after a CacheMiss. With a `load`, its writes go there and not to the log. */
   async write<Result>(step: Step<Result>, load?: TableLoad): Promise<Result> {
+    const { result, written } = await this.begin(step, load)
+    await written
+    return result
+  }
+
+  /** `write` that leaves it to the caller to await the writes of the step. */
+  async begin<Result>(step: Step<Result>, load?: TableLoad): Promise<Begun<Result>> {
     const { writer, turn } = this.store.context
     for (let fetches = 0; ; fetches++) {
       await turn.spend(stepWeight)
@@ -83,8 +95,16 @@ export class StepRunner {
       while (this.#isPaused) await sleep(timers, 1)
       this.#check()
       writer.drainSync()
+      let made: { result: Result } | undefined
+      const fill = (batch: Batch): Batch => {
+        made = { result: this.#run(step, batch, fetches >= fetchesMax) }
+        return batch
+      }
       try {
-        return await this.#write(step, fetches >= fetchesMax, load)
+        const written = load === undefined ? writer.batch(fill, false) : load.add(fill(new Batch()))
+        // A writer that refuses all writes does not run the step.
+        if (made === undefined) await written
+        return { result: made?.result as Result, written: Promise.resolve(written) }
       } catch (error) {
         if (!(error instanceof CacheMiss)) throw error
         await error.fetch()
@@ -92,15 +112,17 @@ export class StepRunner {
     }
   }
 
-  async #write<Result>(step: Step<Result>, mayBlock: boolean, load: TableLoad | undefined): Promise<Result> {
-    let result: Result | undefined
-    const fill = (batch: Batch): Batch => {
-      const at = this.store.sourceOf(this.#space.id, mayBlock)
-      result = this.store.context.crashGuard.run(() => step(at, sinkOf(batch), new TimedCounter(), mayBlock))
-      return batch
-    }
-    await (load === undefined ? this.store.context.writer.batch(fill, false) : load.add(fill(new Batch())))
-    return result as Result
+  /** Runs a step as a synchronous write. Returns false if steps have to wait. */
+  writeSync(step: Step<void>): boolean {
+    if (this.#isPaused) return false
+    this.#check()
+    this.store.context.writer.batchSync((batch) => void this.#run(step, batch, true), false)
+    return true
+  }
+
+  #run<Result>(step: Step<Result>, batch: Batch, mayBlock: boolean): Result {
+    const at = this.store.sourceOf(this.#space.id, mayBlock)
+    return this.store.context.crashGuard.run(() => step(at, sinkOf(batch), new TimedCounter(), mayBlock))
   }
 }
 

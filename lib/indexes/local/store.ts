@@ -26,6 +26,7 @@ import { type SourceContext, StoredSource } from '../../engine/write/workspace/s
 import type { WriteOrder } from '../../engine/write/write-order.ts'
 import type { IndexSource } from '../model/document.ts'
 import { beyond, type Span } from '../model/spans.ts'
+import type { SweepPace } from '../write/sweep-pace.ts'
 import type { OwnerLog } from './owner-writes.ts'
 
 export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings'> {
@@ -40,7 +41,12 @@ export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings
   readonly emit: Emit
   readonly dispatcher: { readonly source: OwnerLog }
   /** The orphan GC of collections. It and the steps of indexes pause while a server holds its write lock. */
-  readonly orphanGc: { readonly isPaused: (() => boolean) | undefined }
+  readonly orphanGc: {
+    readonly isPaused: (() => boolean) | undefined
+    readonly sweeps: SweepPace | undefined
+    paceSweeps(pace: SweepPace): SweepPace
+    size(): { readonly dataBytes: number }
+  }
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>
   readonly closing: AbortController

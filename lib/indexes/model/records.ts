@@ -30,7 +30,6 @@
 // The marks are withdrawn by deleting them, because a full disk accepts deletes. Versions of varve without indexes
 // ignore all of these entries.
 
-import { noBytes } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { putFlags } from '../../base/source.ts'
@@ -121,11 +120,14 @@ export const noteOrphans = (sink: Sink, system: number, id: number): void =>
   deleteMarks(sink, system, id, 'swept', 'sweep')
 
 /** Has to follow `noteOrphans`. A later `noteOrphans` withdraws this mark, and so does `sweepStep`. */
-export const noteOnlyRanges = (sink: Sink, system: number, id: number): void =>
-  sink.put(system, bytesOf(markKey(id, 'sweep')), noBytes, undefined, putFlags.shrinking)
+export const noteOnlyRanges = (sink: Sink, system: number, id: number): void => noteSweepFrom(sink, system, id, '')
 
 export const hasOnlyRanges = ({ source, system }: IndexSource, id: number): boolean =>
   source.get(system, bytesOf(markKey(id, 'sweep')), true)?.value.length === 0
+
+/** Notes that the orphans of an index lie at or behind this key. */
+export const noteSweepFrom = (sink: Sink, system: number, id: number, start: string): void =>
+  sink.put(system, bytesOf(markKey(id, 'sweep')), bytesOf(start), undefined, putFlags.shrinking)
 
 export function noteSwept(sink: Sink, system: number, id: number): void {
   sink.del(system, bytesOf(markKey(id, 'sweep')))

@@ -80,6 +80,8 @@ export class Derivation {
   hasLeftOrphans = false
   /** Whether the writes only move or restore stored documents, which keep their misfits (misfits.ts). */
   acceptsMisfits = false
+  /** @see SweepPace.noteWritten */
+  onWritten: ((units: number) => void) | undefined
   /** The ranges that `all` has left to a sweep. */
   readonly leftRanges: Range[] = []
   readonly #indexes: readonly StoredIndex[]
@@ -138,7 +140,10 @@ export class Derivation {
   /** Derives the index writes of a changed key. The sink keeps `keyBytes`. */
   *keyInSteps(keyBytes: Uint8Array, whole: WorkCounter, mayPause = true): Steps<void> {
     const key = textOf(keyBytes)
-    if (!this.#mayCover(key)) return whole.spend(1)
+    if (!this.#mayCover(key)) {
+      this.onWritten?.(costOf(undefined) * this.#indexes.length)
+      return whole.spend(1)
+    }
     let before: Document | undefined
     let after: Document | undefined
     for (;;) {
@@ -175,6 +180,7 @@ export class Derivation {
       this.#noteOrphans()
     }
     counter.spend(costOf(before) + costOf(after))
+    if (after !== undefined) this.onWritten?.(costOf(after) * this.#indexes.length)
   }
 
   /**

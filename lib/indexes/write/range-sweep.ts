@@ -6,10 +6,10 @@ import type { WorkCounter } from '../../base/slices.ts'
 import type { Attribute } from '../model/attribute.ts'
 import type { IndexSource } from '../model/document.ts'
 import type { Sink } from '../model/sink.ts'
-import type { Span } from '../model/spans.ts'
+import { contains, type Span } from '../model/spans.ts'
 import { isKeyedByTerm, mayInclude, type StoredIndex, storedKeyBytesOf, unknownTerms } from '../model/stored-index.ts'
 import { asNeighbour, holderOf } from './entries.ts'
-import { entryCost, passStep, rangeOf } from './slices.ts'
+import { costOf, entryCost, passStep, rangeOf } from './slices.ts'
 import { SweptTerms } from './swept-terms.ts'
 
 const termsMin = 16
@@ -23,7 +23,8 @@ export interface RangeStep {
 }
 
 export interface RangeEvents {
-  onDocument?(): void
+  /** @see SweepPace.noteSwept */
+  onDocument(units: number): void
   /** A document is damaged or too large for this heap, so only a sweep of the whole index can find its entries. */
   onUnknownTerms(): void
 }
@@ -54,11 +55,16 @@ export class RangeSweep {
   step(span: Span, step: RangeStep): string | undefined {
     let hasPaused = false
     const visit = (primary: string, keyBytes: Buffer): boolean => {
+      if (!this.#index.definition.keys.some((covered) => contains(covered, primary))) {
+        this.#events.onDocument(costOf(undefined))
+        step.counter.spend(1)
+        return true
+      }
       const resumed = this.#unfinished?.primary === primary ? this.#unfinished : { primary, attribute: 0, done: 0 }
       // After a CacheMiss this is not reached, and the next step repeats the deletes, which does no harm.
       this.#unfinished = this.#advance(resumed, keyBytes, step)
       hasPaused = this.#unfinished !== undefined
-      if (!hasPaused) this.#events.onDocument?.()
+      if (!hasPaused) this.#events.onDocument(this.#oldTerms.lastCost)
       return !hasPaused
     }
     const { source, documents } = step.before

@@ -3,11 +3,10 @@
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
-import { putFlags } from '../../base/source.ts'
 import type { Work } from '../../disk/crash-guard.ts'
 import { markIn } from '../model/catalog.ts'
 import type { IndexSource } from '../model/document.ts'
-import { markKey, noteSwept } from '../model/records.ts'
+import { noteSweepFrom, noteSwept } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
 import { mayInclude, primaryOf, type StoredIndex, termIn } from '../model/stored-index.ts'
 import { entryCost, passStep, stepCounter } from './slices.ts'
@@ -19,6 +18,12 @@ export interface Sweep {
   readonly work?: Work | undefined
 }
 
+/** The key at which the pass over the whole index continues. */
+export function sweepPositionOf({ source, system }: IndexSource, id: number): string {
+  const position = markIn(source, system, id, 'sweep')
+  return position === undefined ? '' : textOf(position)
+}
+
 /** Makes one step from the stored position, which `noteOrphans` resets. Returns whether the sweep has ended. */
 export function sweepStep(
   index: StoredIndex,
@@ -28,16 +33,9 @@ export function sweepStep(
   counter: WorkCounter = stepCounter()
 ): boolean {
   const { id } = index.record
-  const position = markIn(at.source, at.system, id, 'sweep')
-  const next = sweepEntries(
-    index,
-    at,
-    sink,
-    { ...sweep, start: position === undefined ? '' : textOf(position) },
-    counter
-  )
+  const next = sweepEntries(index, at, sink, { ...sweep, start: sweepPositionOf(at, id) }, counter)
   if (next === undefined) noteSwept(sink, at.system, id)
-  else sink.put(at.system, bytesOf(markKey(id, 'sweep')), bytesOf(next), undefined, putFlags.shrinking)
+  else noteSweepFrom(sink, at.system, id, next)
   return next === undefined
 }
 

@@ -34,6 +34,11 @@ export class SweptTerms {
   /** The last document of the present step, which its other attributes need too. */
   #read: { readonly at: IndexSource; readonly document: Document | undefined } | undefined
 
+  /** The `costOf` the last document. */
+  get lastCost(): number {
+    return costOf(this.#read?.document)
+  }
+
   /** Whether the last document was a damaged hash, whose terms may be incomplete. */
   get hasReadDamaged(): boolean {
     const document = this.#read?.document

@@ -73,9 +73,10 @@ export class Activity {
     this.#summaries = await this.#store.databases.summaries().catch(() => [])
   }
 
-  /** What the reply to a write has to wait for; undefined while eviction and the removal of dead collections keep up. */
+  /** What the reply to a write has to wait for; undefined while eviction and the removal of orphans keep up. */
   backpressure(): Promise<void> | undefined {
-    const orphans = this.#store.keepUpWithOrphans?.()
+    const stored = this.#store.keepUpWithOrphans?.()
+    const orphans = this.#indexBuilds.keepUp()?.then(() => stored) ?? stored
     return this.quota.eviction?.backpressure()?.then(() => orphans) ?? orphans
   }
 

@@ -31,6 +31,9 @@ interface Task {
   readonly terms: SweptTerms
 }
 
+/** While the sweeps are behind, so many steps are queued together, because each would otherwise wait for its own commit. */
+const queuedStepsMax = 16
+
 const hasWork = (index: StoredIndex): boolean => needsBuild(index) || !index.isOrphanFree
 
 export class IndexBuilds {
@@ -50,6 +53,14 @@ export class IndexBuilds {
   tick(): void {
     if (this.#mayWrite) void this.#findTasks().then(() => this.#run(), noop)
     else if (this.#pause.mode === undefined) this.#dropRanges()
+  }
+
+  /** Has to follow writes. Starts the sweeps that they have made due, and returns what their replies have to wait for. */
+  keepUp(): Promise<void> | undefined {
+    const { deletedRanges } = this.#store.indexes
+    if (deletedRanges?.pace.isDue !== true || !this.#mayWrite) return undefined
+    if ([...deletedRanges.ids].some((id) => !this.#tasks.has(id))) this.tick()
+    return deletedRanges.pace.keepUp()
   }
 
   close(): void {
@@ -97,18 +108,13 @@ export class IndexBuilds {
     }
   }
 
-  /** The indexes take turns, so a write of a client waits for one step at most. */
+  /** The indexes take turns, so a write of a client waits for one step at most, unless the sweeps are behind. */
   async #run(): Promise<void> {
     if (this.#isRunning) return
     this.#isRunning = true
     while (this.#tasks.size > 0) {
       for (const [id, task] of this.#tasks) {
-        const decision = { keys: [], units: stepUnits, decide: (view: DecisionView) => this.#step(view, id, task) }
-        const fail = (): false => {
-          this.#store.indexes.deletedRanges?.drop(id)
-          return false
-        }
-        const goesOn = this.#mayWrite && (await this.#store.decide(decision).catch(fail))
+        const goesOn = this.#mayWrite && (await this.#advance(id, task))
         task.unfinished = typeof goesOn === 'object' ? goesOn : undefined
         if (!goesOn) this.#tasks.delete(id)
         else if (task.uncounted !== undefined) this.#count(task.uncounted, task).catch(noop)
@@ -117,9 +123,42 @@ export class IndexBuilds {
     this.#isRunning = false
   }
 
-  /** Returns false if the index needs no work, or is not in this database any more. */
-  #step({ workspace }: DecisionView, id: number, { database, total, unfinished, terms }: Task): Unfinished | boolean {
+  async #advance(id: number, task: Task): Promise<Unfinished | boolean> {
     const { deletedRanges } = this.#store.indexes
+    const fail = (): false => {
+      deletedRanges?.drop(id)
+      return false
+    }
+    const decide = (step: (view: DecisionView) => Unfinished | boolean) =>
+      this.#store.decide({ keys: [], units: stepUnits, decide: step }).catch(fail)
+    const furtherSteps = deletedRanges?.pace.isBehind === true && deletedRanges.has(id) ? queuedStepsMax - 1 : 0
+    const further = Array.from({ length: furtherSteps }, () => decide((view) => this.#rangeStep(view, id, task)))
+    const [goesOn] = await Promise.all([decide((view) => this.#step(view, id, task)), ...further])
+    return goesOn
+  }
+
+  /** Returns false if the index has no range to sweep. */
+  #rangeStep({ workspace }: DecisionView, id: number, { database }: Task): boolean {
+    const { indexes, databases } = this.#store
+    const { deletedRanges } = indexes
+    if (deletedRanges?.has(id) !== true) return false
+    const index = indexes
+      .catalogIn(workspace)
+      .of(database)
+      .find(({ record }) => record.id === id)
+    if (index === undefined) return false
+    if (workOn(databases.crashGuard, 'sweep', index.record).stopReason() !== undefined) deletedRanges.drop(id)
+    const hasStepped = deletedRanges.step(id, indexSourceOf(workspace, database), workspace, stepCounter())
+    // A step that is queued behind this one must not end the sweep without these deletes.
+    if (hasStepped) workspace.afterWrite(noop, () => deletedRanges.drop(id))
+    return hasStepped
+  }
+
+  /** Returns false if the index needs no work, or is not in this database any more. */
+  #step(view: DecisionView, id: number, task: Task): Unfinished | boolean {
+    const { workspace } = view
+    const { database, total, unfinished, terms } = task
+    if (this.#rangeStep(view, id, task)) return unfinished ?? true
     const indexes = this.#store.indexes.catalogIn(workspace).of(database)
     const index = indexes.find(({ record }) => record.id === id)
     if (index === undefined || !hasWork(index)) return false
@@ -128,12 +167,8 @@ export class IndexBuilds {
     const work = workOn(this.#store.databases.crashGuard, needsBuild(index) ? 'build' : 'sweep', index.record)
     if (needsBuild(index))
       return buildStep(index, at, new WorkspaceSink(workspace), { counter, work, total, unfinished }).unfinished ?? true
-    if (work.stopReason() !== undefined) {
-      deletedRanges?.drop(id)
-      return false
-    }
-    if (deletedRanges?.step(id, at, workspace, counter) !== true)
-      sweepStep(index, at, workspace, { terms, work }, counter)
+    if (work.stopReason() !== undefined) return false
+    sweepStep(index, at, workspace, { terms, work }, counter)
     return true
   }
 }

@@ -42,6 +42,7 @@ export class DatabaseWrites implements QueuedDatabase {
     this.indexes = new StoreIndexes({
       databases: this.databases,
       hasApplied: (name) => served.existIn(name),
+      noteWritten: served.noteWritten,
       isEmbedded: library !== undefined
     })
     this.#sharePositions(databaseIndexes)

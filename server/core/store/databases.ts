@@ -112,6 +112,11 @@ export class Databases {
     return this.#engine.dataFormat
   }
 
+  /** The size of all spaces before compression. */
+  get dataBytes(): number {
+    return this.#engine.orphanPacing.size().dataBytes
+  }
+
   prepareFormat(format: DataFormat): Promise<void> {
     return this.#engine.prepareFormat(format)
   }

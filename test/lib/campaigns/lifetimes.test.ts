@@ -23,7 +23,7 @@ test('the sample has each value of each dimension, and each variant', () => {
   const sampled = cells.filter(({ name }) => sample.includes(name))
   expect(sampled).toHaveLength(sample.length)
   const values = new Set(sampled.flatMap(({ name }) => name.split('-')))
-  expect(values).toEqual(new Set([...Object.values(dimensions).flat(), ...variants]))
+  expect(values).toEqual(new Set([...Object.values(dimensions).flat(), 'batches', ...variants]))
 })
 
 for (const cell of cells.filter(({ name }) => new RegExp(pattern ?? '').test(name))) {

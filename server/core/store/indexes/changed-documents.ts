@@ -56,13 +56,14 @@ export function derivationOn(
   workspace: Workspace,
   database: number,
   indexes: readonly StoredIndex[],
-  beforeNeighbours: BeforeNeighbours,
+  { beforeNeighbours, onWritten }: { readonly beforeNeighbours: BeforeNeighbours } & Pick<Derivation, 'onWritten'>,
   { isOwn }: Budget
 ): Derivation {
   const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), database)
   const after = indexSourceOf(workspace.order === undefined ? workspace : workspace.upTo(), database)
   const derivation = new Derivation(indexes, before, after, new WorkspaceSink(workspace), beforeNeighbours)
   derivation.acceptsMisfits = isOwn === true
+  derivation.onWritten = onWritten
   return derivation
 }
 

@@ -6,11 +6,14 @@ import {
   hasOnlyRanges,
   type IndexSource,
   noteOrphans,
+  noteSweepFrom,
   noteSwept,
   RangeSweep,
+  rangesMax,
   type Sink,
   type Span,
   type StoredIndex,
+  SweepPace,
   spanOf
 } from '../../../../lib/internal/indexes.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
@@ -30,20 +33,28 @@ interface Deleted {
 interface Pending {
   readonly term: number
   readonly ranges: Deleted[]
+  /** Where a pass over the whole index continues after the ranges, if one was under way. */
+  readonly position: string | undefined
   hasUnknownTerms: boolean
 }
 
-/** Each snapshot keeps garbage on the disk. With more ranges of one index, one sweep of the whole index replaces them. */
-const rangesMax = 256
+interface Deletes {
+  readonly database: number
+  readonly ranges: readonly Range[]
+  /** Where the pass over the whole index stood before the deletes; undefined if the index had no orphans. */
+  readonly position: string | undefined
+}
 
 export class DeletedRanges {
+  readonly pace: SweepPace
   readonly #snapshot: () => Snapshot
   readonly #term: () => number
-  /** By the id of the index. All orphans of such an index are in its ranges, as long as `hasOnlyRanges` holds. */
+  /** By the id of the index. All orphans of such an index are in its ranges or behind its position, as long as `hasOnlyRanges` holds. */
   readonly #pending = new Map<number, Pending>()
 
   /** `snapshot` shows the applied state. */
-  constructor(snapshot: () => Snapshot, term: () => number) {
+  constructor(snapshot: () => Snapshot, term: () => number, dataBytes: () => number) {
+    this.pace = new SweepPace(dataBytes)
     this.#snapshot = snapshot
     this.#term = term
   }
@@ -52,22 +63,31 @@ export class DeletedRanges {
     return this.#pending.keys()
   }
 
-  /** Notes a range that the workspace deletes. */
-  add(workspace: Workspace, index: StoredIndex, database: number, range: Range): void {
+  has(id: number): boolean {
+    return this.#pending.has(id)
+  }
+
+  /** Notes the ranges that the workspace deletes. */
+  add(workspace: Workspace, index: StoredIndex, { database, ranges, position }: Deletes): void {
     const { id } = index.record
-    const begun = index.isOrphanFree ? { term: this.#term(), ranges: [], hasUnknownTerms: false } : undefined
-    const pending: Pending | undefined = this.#ofThisTerm(id) ?? begun
-    if (pending === undefined || pending.ranges.length === rangesMax) {
+    const pending = this.#ofThisTerm(id) ?? { term: this.#term(), ranges: [], position, hasUnknownTerms: false }
+    if (pending.ranges.length + ranges.length > rangesMax) {
       this.drop(id)
       return
     }
+    this.#pending.set(id, pending)
+    this.pace.add(pending)
+    for (const range of ranges) this.#addRange(workspace, index, pending, database, range)
+  }
+
+  #addRange(workspace: Workspace, index: StoredIndex, pending: Pending, database: number, range: Range): void {
+    const { id } = index.record
     const onUnknownTerms = (): void => {
       pending.hasUnknownTerms = true
     }
-    const sweep = new RangeSweep(index, { onUnknownTerms })
+    const sweep = new RangeSweep(index, { onDocument: this.pace.noteSwept, onUnknownTerms })
     const deleted = { span: spanOf(range), snapshot: this.#snapshot(), database, sweep }
     pending.ranges.push(deleted)
-    this.#pending.set(id, pending)
     workspace.afterWrite(noop, (error) => {
       const isRolledBack = error === undefined && pending.ranges.length > 1 && pending.ranges.at(-1) === deleted
       if (isRolledBack) pending.ranges.pop()?.snapshot.close()
@@ -92,13 +112,18 @@ export class DeletedRanges {
     if (next === undefined) pending.ranges.shift()?.snapshot.close()
     else first.span = { ...first.span, start: next }
     if (pending.hasUnknownTerms) noteOrphans(sink, at.system, id)
-    else if (pending.ranges.length === 0) noteSwept(sink, at.system, id)
-    if (pending.hasUnknownTerms || pending.ranges.length === 0) this.drop(id)
+    else if (pending.ranges.length > 0) return true
+    else if (pending.position === undefined) noteSwept(sink, at.system, id)
+    else noteSweepFrom(sink, at.system, id, pending.position)
+    this.drop(id)
     return true
   }
 
   drop(id: number): void {
-    for (const { snapshot } of this.#pending.get(id)?.ranges ?? []) snapshot.close()
+    const pending = this.#pending.get(id)
+    if (pending === undefined) return
+    for (const { snapshot } of pending.ranges) snapshot.close()
+    this.pace.delete(pending)
     this.#pending.delete(id)
   }
 

@@ -37,6 +37,7 @@ import {
   retried,
   type StoredIndex,
   stepCounter,
+  sweepPositionOf,
   touchCatalog,
   type Unfinished,
   undeclaredError,
@@ -60,6 +61,8 @@ export interface IndexesContext {
   readonly hasApplied: (spaceName?: string) => boolean
   /** Whether a program shares the database. It may have declared the functions of indexes. */
   readonly isEmbedded?: boolean
+  /** Only under a single server, where the library sweeps. @see SweepPace.noteWritten */
+  readonly noteWritten?: (units: number) => void
   /** Only in a cluster. */
   readonly member?: {
     readonly cluster: { readonly version?: number } | undefined
@@ -81,6 +84,7 @@ export class StoreIndexes implements Indexes {
   units = 0
   readonly deletedRanges: DeletedRanges | undefined
   readonly #context: IndexesContext
+  readonly #hooks: Parameters<typeof derivationOn>[3]
   readonly #cache = new CatalogCache((position) => this.#context.databases.storedIdAt(position))
   /** The catalogs beneath workspaces. */
   readonly #beneath = new WeakMap<Workspace, Catalog>()
@@ -100,8 +104,11 @@ export class StoreIndexes implements Indexes {
       member &&
       new DeletedRanges(
         () => context.databases.source(true),
-        () => member.status().term
+        () => member.status().term,
+        () => context.databases.dataBytes
       )
+    const onWritten = this.deletedRanges?.pace.noteWritten ?? context.noteWritten
+    this.#hooks = { beforeNeighbours: this.#beforeNeighbours, onWritten }
   }
 
   get isOffered(): boolean {
@@ -292,23 +299,30 @@ export class StoreIndexes implements Indexes {
     if (only === undefined) return undefined
     const indexes = this.#maintainedIn(workspace, only.space, budget)
     if (indexes.length === 0) return undefined
-    return derivationOn(workspace, only.space, indexes, this.#beforeNeighbours, budget).keyInSteps(only.key, budget)
+    return derivationOn(workspace, only.space, indexes, this.#hooks, budget).keyInSteps(only.key, budget)
   }
 
   *#updateAll(workspace: Workspace, budget: Budget): Steps<void> {
     for (const changed of yield* changedIn(workspace, budget)) {
       const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database, budget))
       if (indexes.length === 0) continue
-      const derivation = derivationOn(workspace, changed.database, indexes, this.#beforeNeighbours, budget)
+      const derivation = derivationOn(workspace, changed.database, indexes, this.#hooks, budget)
       yield* deriveAll(workspace, changed, derivation, budget)
       // The snapshot of a dry run may be older than orphans that the index has got since.
       if (derivation.leftRanges.length === 0 || derivation.hasLeftOrphans || budget.isDryRun) continue
       const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), changed.database)
       for (const index of indexes) {
         const { id } = index.record
-        if (!index.isOrphanFree && !(yield* retried(() => hasOnlyRanges(before, id)))) continue
+        const onlyRanges = index.isOrphanFree || (yield* retried(() => hasOnlyRanges(before, id)))
+        if (!onlyRanges && this.deletedRanges === undefined) continue
+        const position = index.isOrphanFree ? undefined : yield* retried(() => sweepPositionOf(before, id))
         noteOnlyRanges(workspace, systemDatabase, id)
-        for (const range of derivation.leftRanges) this.deletedRanges?.add(workspace, index, changed.database, range)
+        if (!onlyRanges) this.deletedRanges?.drop(id)
+        this.deletedRanges?.add(workspace, index, {
+          database: changed.database,
+          ranges: derivation.leftRanges,
+          position
+        })
       }
     }
   }

@@ -55,7 +55,7 @@ function boundsOf({ keys, removal, load, disk, variant }: Cell): Partial<Figures
   const staysSorted = isSorted && isRemovedInOrder && variant !== 'index'
   const reclaims = load === 'bursts' || load === 'short' || disk !== 'ample'
   const sortedMax = disk === 'ample' ? writtenMax.sorted : writtenMax.sortedOnSmallDisk
-  const isRested = load !== 'busy'
+  const isRested = load !== 'busy' && load !== 'batches'
   // The peak on a full disk is the disk itself, from before the removal.
   const peakFiles = isContiguous && disk !== 'full' ? filesMax.contiguous : filesMax.scattered
   return {

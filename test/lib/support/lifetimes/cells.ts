@@ -16,7 +16,7 @@ export const variants = ['plain', 'values', 'index', 'member'] as const
 
 export type KeyOrder = (typeof dimensions.keys)[number]
 export type Removal = (typeof dimensions.removal)[number]
-export type Load = (typeof dimensions.load)[number]
+export type Load = (typeof dimensions.load)[number] | 'batches'
 export type DiskSize = (typeof dimensions.disk)[number]
 export type Variant = (typeof variants)[number]
 
@@ -36,18 +36,29 @@ function variantsOf(removal: Removal, load: Load): readonly Variant[] {
   return removal === 'space' || load === 'short' ? ['plain', 'values', 'index'] : variants
 }
 
+function cellOf(values: Omit<Cell, 'name'>): Cell {
+  const { keys, removal, load, disk, variant } = values
+  return { name: [keys, removal, load, disk, variant].join('-'), ...values }
+}
+
 /** The variants take turns along each dimension, so each of them meets each value that it can be combined with. */
-export const cells: readonly Cell[] = dimensions.keys.flatMap((keys, k) =>
+const product: readonly Cell[] = dimensions.keys.flatMap((keys, k) =>
   dimensions.removal.flatMap((removal, r) =>
     dimensions.load.flatMap((load, l) =>
       dimensions.disk.map((disk, d) => {
         const possible = variantsOf(removal, load)
         const variant = possible[(k + 3 * r + l + d + 1) % possible.length] as Variant
-        return { name: [keys, removal, load, disk, variant].join('-'), keys, removal, load, disk, variant }
+        return cellOf({ keys, removal, load, disk, variant })
       })
     )
   )
 )
+
+/** The load `batches` tests the sweeps of an index, so it has only the cells that need them. */
+export const cells: readonly Cell[] = [
+  ...product,
+  ...dimensions.keys.map((keys) => cellOf({ keys, removal: 'range', load: 'batches', disk: 'ample', variant: 'index' }))
+]
 
 /** The names of the cells that CI runs. They have each value of each dimension, and each variant. */
 export const sample: readonly string[] = [
@@ -55,6 +66,7 @@ export const sample: readonly string[] = [
   'rising-range-busy-ample-plain',
   'rising-space-idle-ample-plain',
   'rising-range-bursts-tight-index',
+  'rising-range-batches-ample-index',
   // The oldest entries are removed from a full disk.
   'rising-range-idle-full-plain',
   'falling-range-busy-full-member',

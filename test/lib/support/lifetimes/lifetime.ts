@@ -96,6 +96,10 @@ class Lifetime {
     this.faults.push(...site.errors)
   }
 
+  get #batchSteps(): number {
+    return rhythms[this.#site.cell.load].batchSteps ?? 1
+  }
+
   get #liveEntries(): number {
     return this.#serial - this.#removedGenerations * generationEntries
   }
@@ -147,7 +151,7 @@ class Lifetime {
   }
 
   async #put(steps: number): Promise<void> {
-    for (let step = 0; step < steps; step++) {
+    for (let step = 0; step < steps; step += this.#batchSteps) {
       if (await this.#tryStep(restMs)) continue
       const sizes = `${this.#site.files.bytes} bytes of files for ${this.#liveEntries * entryBytes} of data`
       throw new Stuck(`puts stay refused after ${this.#removedGenerations} removed generations, with ${sizes}`)
@@ -158,12 +162,12 @@ class Lifetime {
   async #tryStep(patienceMs: number): Promise<boolean> {
     const site = this.#site
     for (const endMs = site.elapsedMs + patienceMs; ; this.#refusals++) {
-      const put = this.#data.put(serialsFrom(this.#serial, stepEntries))
+      const put = this.#data.put(serialsFrom(this.#serial, this.#batchSteps * stepEntries))
       const isAccepted = await site.machine.run(put).then(
         () => true,
         (error) => (isDiskFull(error) ? false : Promise.reject(error))
       )
-      if (isAccepted) this.#serial += stepEntries
+      if (isAccepted) this.#serial += this.#batchSteps * stepEntries
       else if (site.elapsedMs >= endMs) return false
       await rhythms[site.cell.load].afterStep(site, ++this.#steps)
       if (isAccepted) return true

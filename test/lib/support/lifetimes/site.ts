@@ -78,6 +78,13 @@ export class Site {
     await this.#measure()
   }
 
+  /** Lets flushes and compactions catch up, but not the sweeps of an index. */
+  async settleDisk(): Promise<void> {
+    const resume = this.session.db.pauseOrphanGc()
+    await this.#measure()
+    resume()
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#session !== undefined) await this.#close()
     this.#disk.release()

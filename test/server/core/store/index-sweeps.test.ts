@@ -2,7 +2,10 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { putFlags } from '../../../../lib/base/source.ts'
 import { headFlags } from '../../../../lib/collections/structures/head.ts'
+import { noteSweepFrom } from '../../../../lib/indexes/model/records.ts'
+import type { StoredIndex } from '../../../../lib/indexes/model/stored-index.ts'
 import { SweptTerms } from '../../../../lib/indexes/write/swept-terms.ts'
+import { systemDatabase } from '../../../../server/core/store/store.ts'
 import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
 import { type Call, callOf, type Words } from '../../support/decoding-client.ts'
 import { declaring, pipeline, settled, transaction, withProbes } from '../../support/index-probes.ts'
@@ -30,16 +33,18 @@ async function fill(call: Call, pass?: () => unknown): Promise<void> {
 }
 
 async function single() {
-  const call = await callOf((await served({ store: await databaseStore(), ...withProbes })).address.port)
+  const store = await databaseStore()
+  const call = await callOf((await served({ store, ...withProbes })).address.port)
   await fill(call)
-  return { call, swept: () => settled(call) }
+  return { call, swept: () => settled(call), snapshots: () => store.database.stats().snapshots.count }
 }
 
 async function cluster() {
   const { group, clock } = await startCluster(() => withProbes)
   const call = await callOf(group.port(1))
   await fill(call, () => clock.pass(1))
-  return { call, swept: (at = call) => settled(at, () => clock.pass(1)), group }
+  const snapshots = (): number => group.members.store(1).database.stats().snapshots.count
+  return { call, swept: (at = call) => settled(at, () => clock.pass(1)), snapshots, group }
 }
 
 describe.each([
@@ -59,6 +64,22 @@ describe.each([
     await pipeline(call, [...documents('a', 20, 390), deleting('a')])
     await transaction(call, [...documents('b', 20, 390), ['CHECK'], deleting('b')])
     expect([await swept(), examined()]).toEqual(['mail:400 tag:400', ['a', 'b']])
+  })
+
+  test.each([
+    ['pipelines', pipeline],
+    ['transactions', transaction]
+  ])('keeps up with %s that follow each other at once', async (_, send) => {
+    const { call, swept, snapshots } = await start()
+    let most = 0
+    for (let period = 0; period < 8; period++) {
+      await send(call, documents(`t${period}`, 1_500))
+      await call(...deleting(`t${period - 1}`))
+      most = Math.max(most, snapshots())
+    }
+    // Each of the two indexes may have the last two ranges.
+    expect(most).toBeLessThanOrEqual(4)
+    expect(await swept()).toBe('mail:2700 tag:2700')
   })
 
   test('keeps the index entries of a delete that was rolled back', async () => {
@@ -118,4 +139,21 @@ test('the next leader sweeps the whole index, also if it deletes a further range
   await atNext(...deleting('b'))
   expect(await swept(atNext)).toBe('mail:400 tag:400')
   expect([...(group.members.store(1).indexes.deletedRanges?.ids ?? [])]).toEqual([])
+})
+
+test('a further range does not make the next leader begin its pass over the whole index again', async () => {
+  const { call, swept, group } = await cluster()
+  await call(...deleting('a'))
+  await lead(group, 2)
+  const atNext = await callOf(group.port(2))
+  const store = group.members.store(2)
+  const { record } = store.indexes.applied().named(0, 'tag') as StoredIndex
+  // The pass has found no orphan before this key, and no index entry lies behind it.
+  await store.decide({
+    keys: [],
+    decide: ({ workspace }) => noteSweepFrom(workspace, systemDatabase, record.id, '\xff')
+  })
+  await atNext(...deleting('b'))
+  // So the 400 orphans of the first range stay, and show that the pass has continued there.
+  expect(await swept(atNext)).toMatch(/tag:\d+:WRONG\(-0\+400\)/)
 })
