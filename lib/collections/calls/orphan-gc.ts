@@ -8,7 +8,7 @@ import { PassDriver } from '../../base/pass-driver.ts'
 import { rest } from '../../base/rest.ts'
 import { timers } from '../../base/timers.ts'
 import { totalsOf } from '../../engine/tree/totals.ts'
-import type { SweepPace } from '../../indexes/write/sweep-pace.ts'
+import { SweepPace } from '../../engine/write/sweep-pace.ts'
 import type { DatabaseSize } from '../structures/orphan-pace.ts'
 import type { CollectionsContext } from './context.ts'
 import { removalPauseMs } from './field-removal.ts'
@@ -23,7 +23,7 @@ const unpacedBytes = 2 ** 20
 export class OrphanGc {
   /** @see Database.leaveExpiredFieldsIn */
   servedSpaces: readonly string[] = []
-  /** Undefined until an index has had a deleted range to sweep. */
+  /** Undefined until an index is swept. */
   sweeps: SweepPace | undefined
   readonly #context: CollectionsContext
   #orphans: LocalOrphanPass | undefined
@@ -61,8 +61,10 @@ export class OrphanGc {
     this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => pass)
   }
 
-  /** Makes the writers keep to the pace of the sweeps of indexes too. */
-  paceSweeps(pace: SweepPace): SweepPace {
+  /** Returns the pace of the sweeps of indexes, to which the writers keep from then on. */
+  paceSweeps(): SweepPace {
+    if (this.sweeps !== undefined) return this.sweeps
+    const pace = new SweepPace(() => this.size().dataBytes)
     const { backpressure } = this.#context.writer
     this.sweeps = pace
     backpressure.keepUpWithOrphans = this.#keepUpUnlessPaused

@@ -1,6 +1,6 @@
 // IndexOrphanGc: removes the index entries of large deleted ranges in the background. A snapshot from before each
 // delete shows the deleted entries, and so their terms. Where a crash has lost that snapshot, the orphan GC passes over
-// the whole index. The ranges come first and keep up with the writes (sweep-pace.ts), because their snapshots hold disk space.
+// the whole index. The ranges come first and keep up with the writes (SweepPace), because their snapshots hold disk space.
 
 import native from '#native'
 import { noop } from '../../base/empty.ts'
@@ -10,13 +10,13 @@ import type { Work } from '../../disk/crash-guard.ts'
 import { isTransientIoError, Retry } from '../../disk/retries.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import type { SweepPace } from '../../engine/write/sweep-pace.ts'
 import { noteSwept } from '../model/records.ts'
 import { everything, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
-import { RangeSweep } from '../write/range-sweep.ts'
+import { RangeSweep, rangesMax } from '../write/range-sweep.ts'
 import { spanOf } from '../write/slices.ts'
 import { sweepEntries } from '../write/sweep.ts'
-import { rangesMax, SweepPace } from '../write/sweep-pace.ts'
 import { SweptTerms } from '../write/swept-terms.ts'
 import { workOn } from '../write/work.ts'
 import { Forecast } from './forecast.ts'
@@ -85,8 +85,7 @@ export class IndexOrphanGc {
   }
 
   get #pace(): SweepPace {
-    const { orphanGc } = this.#index.store.context
-    return orphanGc.sweeps ?? orphanGc.paceSweeps(new SweepPace(() => orphanGc.size().dataBytes))
+    return this.#index.store.context.orphanGc.paceSweeps()
   }
 
   /** Schedules the sweep of a range, and takes its snapshot. REQUIRES: the delete of the range is not applied yet. */
@@ -110,7 +109,7 @@ export class IndexOrphanGc {
 
   #replaceRanges(): void {
     for (const { snapshot } of this.#ranges.splice(0)) snapshot.close()
-    this.#index.store.context.orphanGc.sweeps?.delete(this)
+    this.#pace.delete(this)
     this.#pass = undefined
     this.#needsPass = true
   }

@@ -22,11 +22,11 @@ import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { Turn } from '../../engine/read/turn.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import type { SweepPace } from '../../engine/write/sweep-pace.ts'
 import { type SourceContext, StoredSource } from '../../engine/write/workspace/stored-source.ts'
 import type { WriteOrder } from '../../engine/write/write-order.ts'
 import type { IndexSource } from '../model/document.ts'
 import { beyond, type Span } from '../model/spans.ts'
-import type { SweepPace } from '../write/sweep-pace.ts'
 import type { OwnerLog } from './owner-writes.ts'
 
 export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings'> {
@@ -44,8 +44,7 @@ export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings
   readonly orphanGc: {
     readonly isPaused: (() => boolean) | undefined
     readonly sweeps: SweepPace | undefined
-    paceSweeps(pace: SweepPace): SweepPace
-    size(): { readonly dataBytes: number }
+    paceSweeps(): SweepPace
   }
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>

@@ -12,6 +12,8 @@ import { asNeighbour, holderOf } from './entries.ts'
 import { costOf, entryCost, passStep, rangeOf } from './slices.ts'
 import { SweptTerms } from './swept-terms.ts'
 
+/** The most ranges of one index that wait with their snapshots. A pass over the whole index replaces more of them. */
+export const rangesMax = 4_096
 const termsMin = 16
 
 export interface RangeStep {

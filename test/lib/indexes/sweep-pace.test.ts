@@ -2,8 +2,9 @@
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { RemovalWait } from '../../../lib/base/removal-wait.ts'
 import type { Database } from '../../../lib/database/database.ts'
+import { SweepPace } from '../../../lib/engine/write/sweep-pace.ts'
 import type { OpenOptions } from '../../../lib/index.ts'
-import { rangesMax, SweepPace } from '../../../lib/indexes/write/sweep-pace.ts'
+import { rangesMax } from '../../../lib/indexes/write/range-sweep.ts'
 import { Machine, useMachineTime } from '../support/machine.ts'
 
 beforeAll(useMachineTime)

@@ -1,20 +1,17 @@
 // SweepPace: ties the sweeps of deleted ranges to the writes (base/removal-pace.ts). The snapshots of these sweeps keep the
 // deleted data on the disk, so they have to be faster than the documents arrive.
 //
-// A document counts the same when it is written and when it is swept: its `costOf`, once for each index. So a writer waits
+// A document counts the same when it is written and when it is swept: its `costOf` (indexes/write/slices.ts), once for each index. So a writer waits
 // in proportion to its own work on indexes, and writes to a space without an index make no sweep due.
 
 import { WakeSignal } from '../../base/clock.ts'
 import { RemovalPace } from '../../base/removal-pace.ts'
 import { keepAliveTimers } from '../../base/timers.ts'
-import { stepUnits } from './slices.ts'
 
-/** The most ranges of one index that wait with their snapshots. A pass over the whole index replaces more of them. */
-export const rangesMax = 4_096
 /** The sweeps have to be this many times as fast as the writes. */
 const lead = 2
-/** What a step allows. The first one is due after so many writes. */
-const unitsPerStep = stepUnits / lead
+/** About what a step allows. The first one is due after so many writes. */
+const unitsPerStep = 1_000
 /** The slack is a 32nd of the data, of which 64 bytes make a unit. */
 const slack = { perDataByte: 1 / 32 / 64, least: unitsPerStep, most: 100_000 } as const
 
