@@ -1,6 +1,5 @@
 // What the server needs of the index engine.
 
-export { SweepPace } from '../engine/write/sweep-pace.ts'
 export { type Attribute, longUnits } from '../indexes/model/attribute.ts'
 export { isOutdatedIn, markIn, readCatalog, recordsIn } from '../indexes/model/catalog.ts'
 export { checkedDeclaration, type Declaration, type FieldDeclaration } from '../indexes/model/declaration.ts'

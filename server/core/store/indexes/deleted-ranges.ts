@@ -13,10 +13,9 @@ import {
   type Sink,
   type Span,
   type StoredIndex,
-  SweepPace,
   spanOf
 } from '../../../../lib/internal/indexes.ts'
-import type { Workspace } from '../../../../lib/internal/workspace.ts'
+import { SweepPace, type Workspace } from '../../../../lib/internal/workspace.ts'
 import { indexSourceOf } from './catalog.ts'
 
 type Snapshot = Source & { close(): void }
