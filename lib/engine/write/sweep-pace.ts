@@ -1,8 +1,8 @@
 // SweepPace: ties the sweeps of deleted ranges to the writes (base/removal-pace.ts). The snapshots of these sweeps keep the
 // deleted data on the disk, so they have to be faster than the documents arrive.
 //
-// A document counts the same when it is written and when it is swept: its `costOf` (indexes/write/slices.ts), once for each index. So a writer waits
-// in proportion to its own work on indexes, and writes to a space without an index make no sweep due.
+// A document counts the same when it is written and when it is swept: its `costOf` (indexes/write/slices.ts), once for each
+// index. So writes to a space without an index make no sweep due, although they wait with the others.
 
 import { WakeSignal } from '../../base/clock.ts'
 import { RemovalPace } from '../../base/removal-pace.ts'
@@ -87,7 +87,9 @@ export class SweepPace {
     if (!this.isBehind) return undefined
     this.fellBehind.wake()
     if (this.#isStuck) return undefined
-    this.#owedUnits = this.#waiting === undefined ? owedUnits : Math.max(this.#owedUnits, owedUnits)
+    if (this.#waiting === undefined) this.#owedUnits = 0
+    // All writers share the wait, so a stream of small writes must not keep renewing it.
+    if (owedUnits - this.#pace.allowed > this.#slackUnits) this.#owedUnits = Math.max(this.#owedUnits, owedUnits)
     this.#waiting ??= this.#wait()
     return this.#waiting
   }

@@ -145,6 +145,20 @@ test('a huge batch waits for longer than a second, until the steps have made up 
   expect(state.hasEnded).toBe(true)
 })
 
+test('small writes that keep arriving do not prolong the wait of earlier ones', async () => {
+  const { machine } = await opened()
+  const { pace, state } = behind(3_000)
+  for (let ms = 0; ms < 2_000; ms += 300) {
+    pace.noteSwept(2_000)
+    for (let write = 0; write < 20; write++) {
+      pace.noteWritten(100)
+      void pace.keepUp()
+    }
+    await machine.sleep(300)
+  }
+  expect([pace.isBehind, state.hasEnded]).toEqual([true, true])
+})
+
 test('a sweep that makes no step delays the writers only once', async () => {
   const { machine } = await opened()
   const { pace, state } = behind(1_000_000)
