@@ -11,7 +11,7 @@ import { isTransientIoError, Retry } from '../../disk/retries.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { SweepPace } from '../../engine/write/sweep-pace.ts'
-import { noteSwept } from '../model/records.ts'
+import { noteOnlyRanges, noteSwept } from '../model/records.ts'
 import { everything, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { RangeSweep, rangesMax } from '../write/range-sweep.ts'
@@ -224,9 +224,11 @@ export class IndexOrphanGc {
     const { start, terms, work } = pass
     const onEntry = (): void => void pass.entries++
     await pass.forecast.check(pass.entries, { ...everything, start })
-    const { result: next, written } = await this.#runner.begin((at, sink, counter) =>
-      sweepEntries(this.#index, at, sink, { start, terms, work, onEntry }, counter)
-    )
+    const { result: next, written } = await this.#runner.begin((at, sink, counter) => {
+      // This pass finds all orphans so far, so the later ranges of a server need no further one.
+      if (start === '') noteOnlyRanges(sink, at.system, record.id)
+      return sweepEntries(this.#index, at, sink, { start, terms, work, onEntry }, counter)
+    })
     if (next === undefined) this.#pass = undefined
     else pass.start = next
     await this.#follow(written)

@@ -1,8 +1,10 @@
 // After a large range is deleted, a server reads only the deleted documents to remove their index entries.
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { noop } from '../../../../lib/base/empty.ts'
 import { putFlags } from '../../../../lib/base/source.ts'
 import { headFlags } from '../../../../lib/collections/structures/head.ts'
-import { noteSweepFrom } from '../../../../lib/indexes/model/records.ts'
+import { Forecast } from '../../../../lib/indexes/local/forecast.ts'
+import { noteOrphans, noteSweepFrom } from '../../../../lib/indexes/model/records.ts'
 import type { StoredIndex } from '../../../../lib/indexes/model/stored-index.ts'
 import { SweptTerms } from '../../../../lib/indexes/write/swept-terms.ts'
 import { systemDatabase } from '../../../../server/core/store/store.ts'
@@ -91,6 +93,27 @@ describe.each([
   })
 })
 
+test('further ranges do not make a single server repeat its pass over the whole index', async () => {
+  const store = await databaseStore()
+  const call = await callOf((await served({ store, ...withProbes })).address.port)
+  await fill(call)
+  const { record } = store.indexes.applied().named(0, 'tag') as StoredIndex
+  // The pass stands still after its first step.
+  let resume: () => void = noop
+  const resumed = new Promise<void>((resolve) => {
+    resume = resolve
+  })
+  const check = vi.spyOn(Forecast.prototype, 'check').mockResolvedValueOnce().mockReturnValue(resumed)
+  onTestFinished(() => check.mockRestore())
+  await pipeline(call, documents('many', 3_000))
+  await store.decide({ keys: [], decide: ({ workspace }) => noteOrphans(workspace, systemDatabase, record.id) })
+  await expect.poll(() => check.mock.calls.length).toBe(2)
+  await call(...deleting('a'))
+  resume()
+  expect(await settled(call)).toBe('mail:3800 tag:3800')
+  expect(new Set(check.mock.contexts).size).toBe(1)
+})
+
 test('a damaged hash among the deleted keys leaves no index entry behind', async () => {
   const store = await databaseStore()
   const call = await callOf((await served({ store, ...withProbes })).address.port)
@@ -109,6 +132,16 @@ test('a damaged hash among the deleted keys leaves no index entry behind', async
   })
   await call(...deleting('a'))
   expect(await settled(call)).toBe('mail:1')
+})
+
+test('followers hold no snapshot for a sweep, and get all its deletes', async () => {
+  const { call, swept, group } = await cluster()
+  await pipeline(call, [deleting('a'), ...documents('c', 3_000), deleting('b')])
+  expect([2, 3].map((id) => group.members.store(id).database.stats().snapshots.count)).toEqual([0, 0])
+  await swept()
+  await lead(group, 2)
+  const atNext = await callOf(group.port(2))
+  expect(await atNext('CHECK')).toBe('mail:3400 tag:3400')
 })
 
 test('a leader removes the index entries of documents that it has only proposed', async () => {
