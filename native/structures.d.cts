@@ -145,8 +145,10 @@ declare namespace structures {
     facts: MergeFacts
     /** Values of at least `bytesMin` bytes go to this value file, which is file 1 of the result. */
     values?: { bytesMin: number; output: OutputFile; table: TableOptions } | undefined
+    /** Unless there is a value file, the spaces behind one with rising keys go to this table: see compaction/jobs.h. */
+    rest?: { bytesMin: number; output: OutputFile } | undefined
   }
-  interface LoadRequest extends Omit<FlushRequest, 'memtables'> {
+  interface LoadRequest extends Omit<FlushRequest, 'memtables' | 'rest'> {
     sorter: native.Sorter
     partition: number
     /** Of all entries. */

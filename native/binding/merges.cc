@@ -107,6 +107,15 @@ ValueOutput ReadValueOutput(ObjectReader* request) {
   return output;
 }
 
+RestOutput ReadRestOutput(ObjectReader* request) {
+  ObjectReader rest(request->environment(), request->Get("rest"), "rest");
+  RestOutput output;
+  output.bytes_min = rest.Integer("bytesMin");
+  output.file = ReadOutput(&rest, rest.Get("output"));
+  if (rest.failed()) request->Fail();
+  return output;
+}
+
 napi_value Flush(napi_env env, napi_callback_info info) {
   Arguments<2> arguments(env, info);
   MergeWork<FlushJob, RunFlush> work;
@@ -118,6 +127,7 @@ napi_value Flush(napi_env env, napi_callback_info info) {
   }
   work.request.output = ReadOutput(&request, request.Get("output"));
   if (request.Has("values")) work.request.values = ReadValueOutput(&request);
+  if (request.Has("rest")) work.request.rest = ReadRestOutput(&request);
   work.request.facts = ReadFacts(&request);
   return Start(&request, Lane::kFlush, std::move(work));
 }

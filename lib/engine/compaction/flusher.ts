@@ -1,4 +1,7 @@
 // Flusher: writes all frozen memtables to one table of level 0, and their large values to a value file.
+//
+// If the keys of the first space rise, the later spaces, such as its indexes, get a second table. A table with both would
+// overlap all later ones, so none of them could move down without a merge.
 
 import native from '#native'
 import type { Emit } from '../../base/events.ts'
@@ -30,6 +33,8 @@ export interface FlusherContext {
 }
 
 const longEntryBytes = 400
+/** Rising keys get a table of their own from this share of a memtable on. */
+const risingShare = 1 / 4
 /** The log keeps more files in a burst only if the disk has this many times the size of the memtables free. */
 const roomyMemtables = 32
 
@@ -92,12 +97,16 @@ export class Flusher {
     if (separates || table.compression !== undefined) yield* installer.requireFormat2()
     const output = newFile(this.#context)
     const values = separates ? { bytesMin, output: newFile(this.#context), table: lasting } : undefined
+    const risingBytes = Math.ceil(risingShare * newest.fullBytes)
+    const mayCut = !separates && memtables.some((one) => native.memtableStats(one).usedBytes >= risingBytes)
+    const rest = mayCut ? { bytesMin: risingBytes, output: newFile(this.#context) } : undefined
+    const second = values ?? rest
     const facts = flushFacts(snapshots())
-    const job = native.flushJob(engine, { memtables, output, table, facts, values })
+    const job = native.flushJob(engine, { memtables, output, table, facts, values, rest })
     const done = outcome(job)
     this.#pacing.setFlush(job)
     const result = yield* resultOf(done)
-    const tables = writtenTables(values === undefined ? [output] : [output, values.output], result)
+    const tables = writtenTables(second === undefined ? [output] : [output, second.output], result)
     const add = tables.map((file) => ({ level: isValueFile(file) ? valueLevel : 0, table: file }))
     yield installer.install({ add, remove: [], flushed: newest.upTo }, tables, batch)
     const before = this.#last
@@ -107,7 +116,7 @@ export class Flusher {
       before !== undefined && written !== undefined && !overlaps(before, written.keyFirst, written.keyLast)
     this.counts.flushes++
     this.counts.flushBytes += result.bytesOut
-    emit('flush', { tables: written === undefined ? 0 : 1, bytes: result.bytesOut })
+    emit('flush', { tables: add.filter(({ level }) => level === 0).length, bytes: result.bytesOut })
   }
 }
 

@@ -23,7 +23,7 @@ import {
   weightOf
 } from '../tree/version.ts'
 import { bytesMaxForKeysOf, entriesMaxOf, fileBytesOn, leastBytesOn, tableBytesMaxOn } from './file-sizes.ts'
-import { heldBy, inputBytesOf, overlapping, sampleOf, tablesOf, withTablesBelow } from './merges.ts'
+import { heldBy, inputBytesOf, oldestGroupOf, overlapping, sampleOf, tablesOf, withTablesBelow } from './merges.ts'
 import { firstPartOf, fits, isWithin } from './parts.ts'
 import type { Compaction, OutputLimits, Picker, PickerOptions, Room, Tiering } from './picker.ts'
 import { pickSmallFiles } from './small-files.ts'
@@ -219,7 +219,8 @@ function dueByLevels(version: Version, busy: ReadonlySet<number>, options: Picke
   const targets = targetsOf(version, options)
   const due: Due[] = []
   const level0 = (version.levels[0]?.length ?? 0) / limits.level0Trigger
-  if (level0 >= 1) due.push({ score: level0, pick: () => pickLevel0Within(version, busy, targets, room) })
+  if (level0 >= 1)
+    due.push({ score: level0, pick: () => pickLevel0Within(version, busy, targets, room, oldestGroupOf(version)) })
   for (let level = 1; level < lastLevel; level++) {
     const held = heldBy(version.levels[level])
     const limit = targets.bytes[level] ?? Number.POSITIVE_INFINITY
@@ -234,11 +235,15 @@ function dueByLevels(version: Version, busy: ReadonlySet<number>, options: Picke
 }
 
 /** Makes a run of level 0. */
-function pickRun(version: Version, options: PickerOptions, spaceBytes: number): Compaction | undefined {
-  const [level0 = []] = version.levels
+function pickRun(
+  version: Version,
+  options: PickerOptions,
+  spaceBytes: number,
+  level0 = version.levels[0] ?? []
+): Compaction | undefined {
   const targets = { ...targetsOf(version, options), base: 1, bytes: [] }
   const all = withTablesBelow(version, 0, level0, lastLevel)
-  const picked = pickLevel0Within(version, new Set(), targets, { spaceBytes })
+  const picked = pickLevel0Within(version, new Set(), targets, { spaceBytes }, level0)
   if (picked === undefined || picked.isMove) return picked
   const isSmall = bytesOf(level0) < targets.smallBytes
   const cheapBytes = isSmall ? 0 : Math.min(spaceBytes, (1 + furtherFactor) * bytesOf(level0))
@@ -258,7 +263,8 @@ function dueByTiers(version: Version, options: PickerOptions, spaceBytes: number
   const due: Due[] = [{ score: Number.MAX_SAFE_INTEGER, pick: () => pickMove(version, smallBytes) }]
   // A new run first waits until level 1 is free. It goes ahead of a range before writers are slowed.
   const lateness = (level0.length - runTables) / (limits.level0Slow - runTables)
-  if (lateness >= 0) due.push({ score: 1 + 1.5 * lateness, pick: () => pickRun(version, options, spaceBytes) })
+  if (lateness >= 0)
+    due.push({ score: 1 + 1.5 * lateness, pick: () => pickRun(version, options, spaceBytes, oldestGroupOf(version)) })
   const excess = tieredBytesOf(version) - limitBytes
   // The limit can drop at once when the disk fills, and that must not stop the writers of a large database.
   const excessStep = Math.max(runBytes, totalsOf(version.levels[lastLevel]).bytes / limits.levelFactor)

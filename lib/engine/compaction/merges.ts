@@ -22,6 +22,28 @@ export function overlapping(
   return span === undefined || tables === undefined ? [] : tables.slice(...overlapOf(tables, span.first, span.last))
 }
 
+/** The smallest key above the space of a stored key, which begins with the id of that space as a varint. */
+export function endOfSpace(key: Buffer): Buffer {
+  const idLast = key.findIndex((byte) => byte < 128)
+  // The end of a range tombstone may be an incomplete varint.
+  return idLast < 0 ? Buffer.of(...key, 1) : Buffer.of(...key.subarray(0, idLast), key.readUInt8(idLast) + 1)
+}
+
+/** The oldest table of level 0, with all that share a space with it or with each other. The others cannot overlap them. */
+export function oldestGroupOf({ levels: [level0 = []] }: Version): TableFile[] {
+  const group = new Set<TableFile>()
+  let end: Buffer | undefined
+  for (const table of level0.toSorted((a, b) => a.keyFirst.compare(b.keyFirst))) {
+    if (end !== undefined && table.keyFirst.compare(end) >= 0) {
+      if (group.has(level0.at(-1) as TableFile)) break
+      group.clear()
+    }
+    group.add(table)
+    if (end === undefined || table.keyLast.compare(end) >= 0) end = endOfSpace(table.keyLast)
+  }
+  return level0.filter((table) => group.has(table))
+}
+
 /** The tables with all that they have to take along to `outputLevel`, from the highest level down. */
 export function withTablesBelow(
   { levels }: Version,

@@ -15,7 +15,7 @@ import { totalsOf } from '../tree/totals.ts'
 import { bytesOf, keyLevelsOf, referredBytesOf, type TableFile, type VersionEdit, valueLevel } from '../tree/version.ts'
 import type { Progress } from './forecast.ts'
 import type { Layout } from './layout.ts'
-import { inputBytesOf, overlapping, runsBelow, tablesOf } from './merges.ts'
+import { endOfSpace, inputBytesOf, overlapping, runsBelow, tablesOf } from './merges.ts'
 import type { Compaction, OutputLimits } from './picker.ts'
 import { searchedBy } from './value-gc.ts'
 
@@ -187,6 +187,10 @@ function factsOf({ inputs, outputLevel }: Compaction, context: CompactionRunnerC
   return { snapshots: context.snapshots(), expiredMs: context.expiredMs(), bottommost: deeper.length === 0, deeper }
 }
 
+/** The end of the first space of each table that has several. A table across it keeps rising keys from moving down. */
+const bordersIn = (tables: readonly TableFile[]): Buffer[] =>
+  tables.flatMap(({ keyFirst, keyLast }) => [endOfSpace(keyFirst)].filter((end) => end.compare(keyLast) < 0))
+
 interface Started {
   readonly job: native.Job<native.JobResult>
   readonly files: readonly NewFile[]
@@ -206,12 +210,13 @@ function startMerge(
   const pieces = compaction.cutsAlways ? (compaction.cutAfter?.length ?? 0) : 0
   const files = Array.from({ length: most + pieces }, () => newFile(context))
   const below = overlapping(keyLevelsOf(tree.version)[compaction.outputLevel + 1], inputs)
+  const cuts = compaction.cutAfter ?? spansOf(below).map(([, last]) => last)
   const job = native.compactJob(engine, {
     runs: runsOf(compaction.inputs, tree),
     outputs: files,
     outputBytesMax: limits.bytes,
     outputEntriesMax: limits.entries,
-    cutAfter: compaction.cutAfter ?? spansOf(below).map(([, last]) => last),
+    cutAfter: compaction.cutsAlways ? cuts : [...cuts, ...bordersIn(inputs)].sort(Buffer.compare),
     cutBytesMin: Math.floor(cutBytesMin),
     table,
     facts: factsOf(compaction, context),

@@ -72,6 +72,13 @@ struct ValueOutput {
   TableOptions table;
 };
 
+// Where a flush writes the spaces behind one with rising keys. That is the first space after the
+// system space, if its entries were written in key order and have at least `bytes_min` bytes.
+struct RestOutput {
+  uint64_t bytes_min = 0;  // 0: all entries go to one table
+  OutputFile file;
+};
+
 struct FlushJob {
   FileSystem* fs = nullptr;
   std::vector<std::shared_ptr<Memtable>> memtables;
@@ -79,9 +86,10 @@ struct FlushJob {
   TableOptions table;
   MergeFacts facts;
   ValueOutput values;
+  RestOutput rest;  // is not used together with `values`
 };
 // Writes one table, syncs it, reads it back and verifies it. Writes none if all entries were
-// dropped. A value file is output 1. After a failure both files are removed.
+// dropped. A value file or the rest is output 1. After a failure both files are removed.
 Status RunFlush(const FlushJob& job, JobProgress* progress, JobResult* result);
 
 struct CompactionJob {
