@@ -3,7 +3,7 @@
 
 import { limits } from '../../options/options.ts'
 import { totalsOf } from '../tree/totals.ts'
-import { keyLevelsOf, type TableFile, type Version, weightOf } from '../tree/version.ts'
+import { keyLevelsOf, overlaps, type TableFile, type Version, weightOf } from '../tree/version.ts'
 import { overlapping, tablesOf, withTablesAbove, withTablesBelow } from './merges.ts'
 import type { Compaction, Picker, Room } from './picker.ts'
 
@@ -40,10 +40,14 @@ export function dropOf(covered: readonly PlacedTable[]): Compaction | undefined 
 /**
  * Level 0 is sorted by the last sequences of its tables, and a rewrite may lower that of its table. It keeps the order
  * unless sequences overlap, or lie ahead of the flushed log and so of later flushes. Both can happen after a repair.
+ * The order of tables with disjoint keys, such as the two of one flush, does not matter.
  */
 export function mayBeRewritten({ levels, flushed }: Version, { level, table }: PlacedTable): boolean {
   const isApart = (other: TableFile): boolean =>
-    other === table || other.sequenceLast < table.sequenceFirst || table.sequenceLast < other.sequenceFirst
+    other === table ||
+    other.sequenceLast < table.sequenceFirst ||
+    table.sequenceLast < other.sequenceFirst ||
+    !overlaps(other, table.keyFirst, table.keyLast, table.boundIsRangeEnd)
   return level > 0 || (table.sequenceLast <= flushed.sequence && (levels[0] ?? []).every(isApart))
 }
 

@@ -1,5 +1,6 @@
 // The rules for choosing compactions, checked on random versions.
 import { describe, expect, test } from 'vitest'
+import { mayBeRewritten } from '../../../../lib/engine/compaction/candidates.ts'
 import { expiredShareOf, nextExpiryMs } from '../../../../lib/engine/compaction/expiry.ts'
 import { LeveledPicker, pickManual } from '../../../../lib/engine/compaction/leveled.ts'
 import { type Compaction, neededBytesOf } from '../../../../lib/engine/compaction/picker.ts'
@@ -371,4 +372,13 @@ test('a merge of tiered runs that is too long for a short run gives way to a par
   const bytesOfFirst = (partBytes?: number) =>
     neededBytesOf(picker.pick(version, new Set(), { spaceBytes: 1e9, partBytes }, { limitBytes: 100 }) as Compaction)
   expect([bytesOfFirst(), bytesOfFirst(1500)]).toEqual([11_500, 1500])
+})
+
+test('a table of level 0 may be rewritten beside one with the same sequences, unless their keys overlap', () => {
+  const one = table(1, 0, 10)
+  const mayBeside = (other: TableFile): boolean => {
+    const version = { ...versionOf([[other, one]]), flushed: { ...emptyVersion.flushed, sequence: 2 } }
+    return mayBeRewritten(version, { level: 0, table: one })
+  }
+  expect([mayBeside(table(2, 11, 20)), mayBeside(table(2, 10, 20))]).toEqual([true, false])
 })
