@@ -167,7 +167,8 @@ test('every record that writes subkeys also names the key of their head', async 
   })
   // These results are stored in several records.
   await call('SADD', 'many', ...membersOf(4_100))
-  await Promise.all([call('ZUNIONSTORE', 'scores', 1, 'many'), call('COPY', 'many', 'scores', 'REPLACE')])
+  await call('ZUNIONSTORE', 'scores', 1, 'many')
+  await call('COPY', 'many', 'scores', 'REPLACE')
   await call('DEL', 'scores')
 
   const { engine, history } = Database.componentsOf(store.database)
