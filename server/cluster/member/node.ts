@@ -275,13 +275,8 @@ class NodeParts {
     )
     this.#services = services
     this.#view = view
-    view.drains = services.drains
-    view.time = store.time
-    view.verification = services.verifier
-    view.snapshotCounts = services.snapshotCounts
-    view.membership = store.participation?.changes
+    connectView(view, store, services)
     this.#probeCertificates(view, transport)
-    store.cluster = view
     this.#introductions = this.#introductionsOf(store, contacts, transport, clusterId)
     contacts.start()
     this.#timer = setInterval(() => setImmediate(() => store.tick()), tickMs)
@@ -435,4 +430,14 @@ class NodeParts {
       isTransferring: (id) => transport.isTransferring(id)
     })
   }
+}
+
+/** Gives the view the parts that need it themselves, and so are made after it. */
+function connectView(view: MemberView, store: ClusterMember, services: PeerServices): void {
+  view.drains = services.drains
+  view.time = store.time
+  view.verification = services.verifier
+  view.snapshotCounts = services.snapshotCounts
+  view.membership = store.participation?.changes
+  store.cluster = view
 }
