@@ -223,7 +223,7 @@ export class Copies {
           await this.#varve([verb, file, '--dir', directory, '--space', hashSpace])
       }
       if (!world.state.has(space)) return
-      await this.#varve(['export', output, ...place])
+      await this.#varve(['export', output, ...place, ...(space === '' ? ['--db', '0'] : [])])
       const exported = readFileSync(output, 'utf8').split('\n').filter(Boolean)
       const found = exported
         .map((line) => JSON.parse(line))
