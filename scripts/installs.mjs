@@ -5,7 +5,7 @@
 //   node scripts/installs.mjs Node tarball     only the checks with one of these words in their title
 //
 // The package managers come from the npm registry, and the versions of Node.js from conda-forge. Exits with 77 if they
-// cannot be installed. The benchmark `setup` judges the times that this script prints.
+// cannot be installed.
 import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

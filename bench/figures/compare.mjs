@@ -13,10 +13,7 @@ const sqlite = 'better-sqlite3'
 /** The benchmarks that can be compared, with the other stores that run if `--engine` names none. */
 const suites = {
   sizes: lmdb,
-  registry: lmdb,
-  memory: lmdb,
-  everyday: `${beside('everyday/stores.mjs')}:lmdb,${sqlite}`,
-  structures: `${beside('../profiling/structures/stores.mjs')}:${sqlite}`
+  everyday: `${beside('everyday/stores.mjs')}:lmdb,${sqlite}`
 }
 /** A store repeats a workload only if it has reached this share of the best other store. */
 const closeShare = 0.75

@@ -1,15 +1,13 @@
 // Draws comparisons of varve with other stores as an SVG, which needs no scripts or fonts, and supports light and dark
-// backgrounds. support/comparison.mjs describes the files. The results of `soak` are drawn as its curves.
+// backgrounds. support/comparison.mjs describes the files.
 //
 //   npm run bench -- picture FILE … --out=picture.svg
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { comparisons, runsIn } from '../support/comparison.mjs'
-import { drawCurves, drawPicture } from '../support/drawing.mjs'
+import { drawPicture } from '../support/drawing.mjs'
 
 function draw(texts, UsageError) {
-  const soak = texts.find((text) => /^\{\s*"bench": "soak"/.test(text))
-  if (soak !== undefined) return drawCurves(JSON.parse(soak).curves)
   const groups = comparisons(texts.flatMap((text) => runsIn(text)))
   if (groups.length === 0) throw new UsageError('The files have no results of varve.')
   return drawPicture(groups)

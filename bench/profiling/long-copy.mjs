@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { startSeaweed } from '../gates/archive/servers.mjs'
 import { withContainer } from '../support/contained.mjs'
-import { PowerDisk } from '../support/power-disk.mjs'
+import { LoopDisk } from '../support/loop-disk.mjs'
 import { floor, hundredths, limit } from '../support/report.mjs'
 import { isTrial, sized } from '../support/trial.mjs'
 import { drill, entryBytes } from './long-copy/drill.mjs'
@@ -25,7 +25,7 @@ async function drillOnSmallDisk(plan) {
   const store = await startSeaweed()
   let mounted
   try {
-    if (!isTrial()) mounted = new PowerDisk(disk, diskShare * plan.entries * entryBytes)
+    if (!isTrial()) mounted = new LoopDisk(disk, diskShare * plan.entries * entryBytes)
     return await drill({ ...plan, disk, store })
   } finally {
     mounted?.remove()

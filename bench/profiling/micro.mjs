@@ -16,8 +16,6 @@ import { suite as memtable } from './micro/memtable.mjs'
 import { suite as merge } from './micro/merge.mjs'
 
 const suites = { crc32c, bloom, memtable, block, merge }
-// Most LSM trees use a skip list as memtable, so "skiplist" is another name for the suite "memtable".
-const synonyms = { skiplist: ['memtable'], micro: Object.keys(suites) }
 const sampling = sized({ maxTime: 0.6, minSamples: 10 }, { maxTime: 0.001, minTime: 0.001, minSamples: 2 })
 const roundCount = sized(3, 1)
 
@@ -47,7 +45,7 @@ function report(suite, { name, units, unit }, stats) {
 }
 
 export function run({ names }) {
-  const wanted = [...new Set(names.flatMap((name) => synonyms[name] ?? [name]))]
+  const wanted = [...new Set(names.flatMap((name) => (name === 'micro' ? Object.keys(suites) : [name])))]
   const results = []
   for (const suite of wanted) {
     const { cases, close } = suites[suite]()

@@ -83,28 +83,6 @@ function svgOf(heading, height, shapes) {
   return `<svg xmlns="http://www.w3.org/2000/svg" ${box}>\n<style>${style}\n</style>\n${parts.join('\n')}\n</svg>\n`
 }
 
-const curveHeight = 64
-
-/** Returns the SVG of the curves of `soak`: one row for each, with a bar for each day, on a scale from zero. */
-export function drawCurves(curves) {
-  const [start, end] = [speed.start, gap.start]
-  const shapes = curves.flatMap(({ name, unit, values, isLevel }, row) => {
-    const [bottom, most, step] = [top + (row + 0.7) * curveHeight, Math.max(...values), (end - start) / values.length]
-    const bars = values.map((value, day) => {
-      const height = (0.75 * curveHeight * value) / (most || 1)
-      const size = `width="${at(0.8 * step)}" height="${at(height)}"`
-      return `<rect x="${at(start + day * step)}" y="${at(bottom - height)}" ${size} class="${isLevel ? 'good' : 'bad'}"/>`
-    })
-    const verdict = `${isLevel ? 'level' : 'grows'}, at most ${most} ${unit}`
-    return [text(labelsEnd, bottom, name, { anchor: 'end' }), ...bars, text(end + 8, bottom, verdict)]
-  })
-  return svgOf(
-    `${curves[0].values.length} days at a constant amount of live data`,
-    top + curves.length * curveHeight,
-    shapes
-  )
-}
-
 /** Returns the SVG of `comparisons` (comparison.mjs). */
 export function drawPicture(groups) {
   const heading = 'varve and the best other store in each workload'

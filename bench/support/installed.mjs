@@ -24,7 +24,6 @@ function platform() {
  * @type {Record<string, { version: string, folder: string, addon?: string, hasPlatformPackage?: boolean }>}
  */
 const packages = {
-  'all-the-package-repos': { version: '2.0.3148', folder: 'registry' },
   // Its addon fits only one major version of Node.js.
   'better-sqlite3': {
     version: '12.11.1',

@@ -2,7 +2,6 @@
 
 import { steadyPorts } from '../../scripts/support/ports.mjs'
 import { startRedisProcess } from '../../scripts/support/servers.mjs'
-import { WatchedServer } from './watched-server.mjs'
 
 export const kvrocksProgram = () => process.env.KVROCKS_PROGRAM || 'kvrocks'
 
@@ -18,20 +17,4 @@ export async function startKvrocks(directory, { prefix = [], settings } = {}) {
   const flags = Object.entries(all).flatMap(([name, value]) => [`--${name}`, String(value)])
   const [program, ...args] = [...prefix, kvrocksProgram(), ...flags]
   return Object.assign(await startRedisProcess(args, { program, logFile: `${directory}.log` }), { port })
-}
-
-/** Runs Kvrocks with its default settings, behind the same object as a server of varve. */
-export async function withKvrocks(directory, work) {
-  const child = await startKvrocks(directory)
-  const usage = async () => {
-    const times = (await server.redis.info('cpu')).matchAll(/^used_cpu_(?:sys|user):([\d.]+)/gm)
-    return { cpuUs: [...times].reduce((sum, [, seconds]) => sum + 1e6 * seconds, 0) }
-  }
-  const server = new WatchedServer(usage, child.port, directory)
-  try {
-    return await work(server)
-  } finally {
-    server.close()
-    await child.end()
-  }
 }

@@ -1,4 +1,4 @@
-// Nodes: processes of `varve serve` on this machine. Nodes 1 to 3, or fewer, found a cluster, and node 4 may join it.
+// Nodes: processes of `varve serve` on this machine. Nodes 1 to 3 found a cluster, and node 4 may join it.
 
 import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -9,13 +9,11 @@ import { Redis } from 'ioredis'
 import { steadyPorts } from '../../scripts/support/ports.mjs'
 import { memberConfig, spawnVarve } from '../../scripts/support/servers.mjs'
 import { sized } from './trial.mjs'
-import { greetingOf } from './watched.mjs'
 
 const cli = new URL('../../dist/server/cli.js', import.meta.url).pathname
-const watcher = new URL('./watched-member.mjs', import.meta.url).href
 
 /** Runs `varve`, and rejects if it fails. */
-export const varve = (...args) => promisify(execFile)(process.execPath, [cli, ...args])
+const varve = (...args) => promisify(execFile)(process.execPath, [cli, ...args])
 
 /** Calls `find` until it returns a truthy value, and returns that. */
 export async function waitFor(what, find, intervalMs = 100) {
@@ -30,10 +28,9 @@ const objectOf = (list) => Object.fromEntries(list.flatMap((name, i) => (i % 2 =
 
 /**
  * Runs the work with a new cluster of three nodes, and ends all nodes afterwards. `directoryOf` returns the data directory of a
- * node. `mayElect`: the work does not depend on which node leads. `size`: fewer nodes. `config`: further sections of
- * their configuration, or a function that returns them for a node. `isWatched`: `ask` works. `prefixOf` returns the words
- * before the command of a node. `program`: the `cli.js` of another build. `relayTo` returns the port through which
- * the others reach a founder.
+ * node. `mayElect`: the work does not depend on which node leads. `config`: further sections of their configuration, or a
+ * function that returns them for a node. `prefixOf` returns the words before the command of a node. `program`: the `cli.js`
+ * of another build. `relayTo` returns the port through which the others reach a founder.
  */
 export async function withNodes(directory, work, options = {}) {
   const nodes = new Nodes(directory, await steadyPorts(8), options)
@@ -52,23 +49,17 @@ export async function withNodes(directory, work, options = {}) {
 }
 
 class Nodes {
+  founders = [1, 2, 3]
   relayPorts = new Map()
   #root
   #ports
   #options
   #running = new Map()
-  #greetings = new Map()
 
   constructor(root, ports, options) {
     this.#root = root
     this.#ports = ports
     this.#options = options
-    this.founders = [1, 2, 3].slice(0, options.size)
-  }
-
-  /** The settings of ioredis for the founders as Sentinels. */
-  get connection() {
-    return { name: 'varve', sentinels: this.founders.map((id) => ({ host: '127.0.0.1', port: this.port(id) })) }
   }
 
   /** The nodes that were started and not killed. */
@@ -96,27 +87,12 @@ class Nodes {
     return this.#running.get(id).child.pid
   }
 
-  /** Only on Linux. */
-  residentMiB(id) {
-    return /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${this.pid(id)}/status`, 'utf8'))[1] / 1024
-  }
-
-  /** The CPU time of the running nodes with all their threads, in steps of 10 ms. Only on Linux. */
-  cpuSeconds() {
-    let ticks = 0
-    for (const { child } of this.#running.values()) {
-      const fields = readFileSync(`/proc/${child.pid}/stat`, 'utf8').split(') ')[1].split(' ')
-      ticks += Number(fields[11]) + Number(fields[12])
-    }
-    return ticks / 100
-  }
-
   start(id, joinToken) {
     const peers = this.founders
-      .filter((other) => other !== id || this.founders.length === 1)
+      .filter((other) => other !== id)
       .map((other) => this.relayPorts.get(other) ?? this.peerPort(other))
     const member = { id, port: this.port(id), peerPort: this.peerPort(id), peers, directory: this.directory(id) }
-    const { config, prefixOf, program, mayElect, electionTimeoutMs, isWatched = false } = this.#options
+    const { config, prefixOf, program, mayElect, electionTimeoutMs } = this.#options
     const sections = {
       ...(this.relayPorts.has(id) && { replication: { advertise: `127.0.0.1:${this.relayPorts.get(id)}` } }),
       ...(typeof config === 'function' ? config(id) : config),
@@ -130,16 +106,10 @@ class Nodes {
     writeFileSync(this.#fileOf(id, '.yaml'), memberConfig(member, sections))
     // VARVE_BENCH_NODE has options of Node.js for the nodes, for example to profile them.
     const options = (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter((option) => option !== '')
-    const node = [...(prefixOf?.(id) ?? []), process.execPath, ...options, ...(isWatched ? ['--import', watcher] : [])]
+    const node = [...(prefixOf?.(id) ?? []), process.execPath, ...options]
     const logFile = this.#fileOf(id, '.log')
-    const server = spawnVarve(['-f', this.#fileOf(id, '.yaml')], { program, node, logFile, ipc: isWatched })
+    const server = spawnVarve(['-f', this.#fileOf(id, '.yaml')], { program, node, logFile })
     this.#running.set(id, server)
-    if (isWatched) this.#greetings.set(id, greetingOf(server.child))
-  }
-
-  /** Asks a question of watched.mjs. */
-  async ask(id, question, argument) {
-    return (await this.#greetings.get(id)).ask(question, argument)
   }
 
   startAll() {

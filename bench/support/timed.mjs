@@ -36,13 +36,3 @@ export const timed = (seconds, { work, inFlight = 1, calls = sized(64, 2) * inFl
     while (performance.now() - start < seconds * 1000)
     return operations
   })
-
-/** Measures the workloads, or those that `only` names. The first one runs once more beforehand, to fill the caches. */
-export async function timedAll({ seconds = defaultSeconds, only }, workloads) {
-  await timed(seconds, Object.values(workloads)[0])
-  const results = []
-  for (const [name, workload] of Object.entries(workloads)) {
-    if (only?.includes(name) ?? true) results.push({ name, ...(await timed(seconds, workload)) })
-  }
-  return results
-}

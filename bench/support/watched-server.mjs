@@ -5,7 +5,6 @@ import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { each } from './data.mjs'
-import { fileBytes } from './report.mjs'
 import { withWatched } from './watched.mjs'
 
 const program = new URL('./watched-process.mjs', import.meta.url)
@@ -20,7 +19,7 @@ export const encode = (words) =>
 /** Runs the work with a new server, and ends it afterwards. */
 export const withServer = (directory, work, config) =>
   withWatched(program, { path: directory, config }, async ({ ask, port }) => {
-    const server = new WatchedServer(ask, port, directory)
+    const server = new WatchedServer(ask, port)
     try {
       return await work(server)
     } finally {
@@ -28,17 +27,15 @@ export const withServer = (directory, work, config) =>
     }
   })
 
-export class WatchedServer {
+class WatchedServer {
   #port
-  #directory
   #clients = []
   #sockets = []
 
-  constructor(ask, port, directory) {
+  constructor(ask, port) {
     /** @see watched-process.mjs */
     this.ask = ask
     this.#port = port
-    this.#directory = directory
     this.redis = this.newClient()
   }
 
@@ -49,18 +46,6 @@ export class WatchedServer {
   newClient() {
     this.#clients.push(new Redis(this.#port, '127.0.0.1', { retryStrategy: null }))
     return this.#clients.at(-1)
-  }
-
-  /** The size of all files that end with this text. */
-  diskBytes(ending = '') {
-    for (;;) {
-      try {
-        return fileBytes(this.#directory, ending)
-      } catch (error) {
-        // The server has removed a file meanwhile.
-        if (error.code !== 'ENOENT') throw error
-      }
-    }
   }
 
   /** Opens plain connections, and raises the server's limit for them. */

@@ -6,7 +6,7 @@ import { GapWatch } from './gaps.mjs'
 import { Profile } from './profile.mjs'
 
 /** Returns the greeting of a new child that calls `answerParent`, with `ask`. */
-export async function greetingOf(child) {
+async function greetingOf(child) {
   const failed = once(child, 'exit').then(() => Promise.reject(new Error(`${child.spawnargs.join(' ')} has ended.`)))
   const next = async () => (await Promise.race([once(child, 'message'), failed]))[0]
   const ask = (question, argument) => {
@@ -34,10 +34,9 @@ export function answerParent(answers, greeting = {}) {
   let [watch, profile] = []
   const all = {
     ...answers,
-    watch({ isProfiled, keep, tickMs } = {}) {
+    watch({ isProfiled } = {}) {
       profile = isProfiled ? new Profile() : undefined
-      watch = new GapWatch(keep, tickMs)
-      return { pid: process.pid, timeOrigin: performance.timeOrigin }
+      watch = new GapWatch()
     },
     async gaps() {
       const gaps = await watch.stop()

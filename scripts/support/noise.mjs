@@ -1,5 +1,5 @@
-// A heavy load for a cluster, which the test and the benchmark `noise` share: overwrites that cause flushes and
-// compactions, values of 8 MiB, and listings of all keys at the leader and at a follower, all at once.
+// A heavy load for a cluster: overwrites that cause flushes and compactions, values of 8 MiB, and listings of all keys
+// at the leader and at a follower, all at once.
 import { once } from 'node:events'
 import { connect } from 'node:net'
 

@@ -1,4 +1,4 @@
-// Cuts the power of ext4 file systems, for tests and benchmarks. It needs Linux and root.
+// Cuts the power of ext4 file systems, for tests. It needs Linux and root.
 import { execFileSync } from 'node:child_process'
 
 /** Node.js has no ioctl. This one is EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH, which writes nothing more. */

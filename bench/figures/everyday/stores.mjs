@@ -58,7 +58,7 @@ async function lmdb(path) {
   }
 }
 
-export function openSqlite(path) {
+function openSqlite(path) {
   // `compare` has installed the package. Importing support/installed.mjs for its folder would slow down the start.
   const folder = resolve(import.meta.dirname, `../../../.setup/tools/sqlite-${process.versions.modules}`)
   const Database = createRequire(`${folder}/`)('better-sqlite3')

@@ -1,7 +1,7 @@
 // A small file system for each member.
 
 import { statfsSync } from 'node:fs'
-import { PowerDisk } from '../../support/power-disk.mjs'
+import { LoopDisk } from '../../support/loop-disk.mjs'
 
 const sampleMs = 50
 
@@ -25,7 +25,7 @@ export async function withDisks(paths, bytes, use) {
   }
   const sampler = setInterval(sample, sampleMs)
   try {
-    for (const path of paths) disks.push(new PowerDisk(path, bytes))
+    for (const path of paths) disks.push(new LoopDisk(path, bytes))
     return await use(() => fullest.splice(0))
   } finally {
     clearInterval(sampler)

@@ -1,5 +1,4 @@
-// The partitions of three members, and what happens in each. The test judges the terms and the answers, and the
-// benchmark `partitions` the durations.
+// The partitions of three members, and what happens in each.
 import { setTimeout as pause } from 'node:timers/promises'
 
 /**
@@ -57,7 +56,7 @@ export const faults = {
 /** The time limit of each phase, which only a cluster that hangs reaches. */
 const phaseMsMax = 60_000
 /** The default election timeout. */
-export const electionMs = 1_000
+const electionMs = 1_000
 const flipMs = 300
 /** An isolated leader gets more requests than this, however slow the machine is. */
 export const askedMin = 10

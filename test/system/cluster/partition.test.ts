@@ -1,6 +1,6 @@
 // Partitions three member processes with iptables between network namespaces. There must be one leader again, terms
 // must hardly grow, an isolated member must rejoin without disturbing the others, and an isolated leader must answer no
-// requests and step down. The benchmark `partitions` checks the durations.
+// requests and step down.
 import { afterAll, describe, expect, test } from 'vitest'
 import { canPart } from '../../../scripts/support/network/network.mjs'
 import { PartedCluster } from '../../../scripts/support/network/parted.mjs'

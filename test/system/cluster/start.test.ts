@@ -1,5 +1,5 @@
 // Tests scripts/cluster.mjs, the script behind `npm run cluster`: three nodes with the configurations
-// server/node{1,2,3}.yaml must become ready. The benchmark `setup` checks how soon.
+// server/node{1,2,3}.yaml must become ready.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'

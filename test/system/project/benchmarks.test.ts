@@ -11,13 +11,11 @@ import { compileProbe, Probe } from '../../../bench/gates/regressions/probe.mjs'
 import type { Comparison } from '../../../bench/gates/regressions/verdict.mjs'
 import { engines as rivals } from '../../../bench/support/engines.mjs'
 import { suites } from '../../../bench/support/request.mjs'
-import { canPart } from '../../../scripts/support/network/network.mjs'
 import { campaign } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { root, runNode } from '../../support/varve.ts'
-import { needsEtcd } from '../shards/support/shards.ts'
 import { pathsUnder, sh, textOf } from './support/shell.ts'
 
 const directory = temporaryDirectory()
@@ -36,7 +34,6 @@ const withOwnTest = [
   'workloads',
   'micro',
   'gaps',
-  'soak',
   'turns',
   'capacity',
   'beyond_memory',
@@ -46,16 +43,9 @@ const withOwnTest = [
   'manual',
   'picture',
   'server',
-  'outage',
   'cluster',
   'queues',
-  'queue_bulk',
-  'commands',
-  'counts',
-  'failover',
-  'noise',
-  'partitions',
-  'shard_move'
+  'counts'
 ]
 const isLinux = process.platform === 'linux'
 /** The short form leaves out clusters and servers whose set-up other cases share, and does not link C++. */
@@ -67,25 +57,6 @@ for (const [suite, { names }] of Object.entries(suites).filter(([suite]) => !wit
     for (const name of isWhole ? names : names.slice(0, 1)) expect(await trial(name)).toMatchObject({ bench: suite })
   })
 }
-
-test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('outage', async () => {
-  const refused = await runNode(['bench/run.mjs', 'outage', '--seconds=0'])
-  expect(refused).toMatchObject({ code: 2, stderr: '--seconds takes a positive number.\n' })
-  if (isWhole) expect(await trial('outage')).toMatchObject({ bench: 'outage' })
-})
-
-test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('noise', async () => {
-  const refused = await runNode(['bench/run.mjs', 'noise', '--seconds=0'])
-  expect(refused).toMatchObject({ code: 2, stderr: '--seconds takes a positive number.\n' })
-  const { results = [], causes = [] } = (await trial('noise')) as {
-    results?: Record<string, number>[]
-    causes?: Record<'meanMs' | 'cpuMs' | 'waitingMs' | 'blockedMs', number>[]
-  }
-  expect([results.length, causes.length]).toEqual([3, 3])
-  for (const row of results) expect(row['processorMs']).toBeGreaterThan(0)
-  for (const { meanMs, cpuMs, waitingMs, blockedMs } of causes)
-    expect(cpuMs + waitingMs + blockedMs).toBeCloseTo(meanMs, 0)
-})
 
 describe.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('with a limit of memory', () => {
   test('capacity', async () => {
@@ -182,16 +153,6 @@ describe.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('r
   })
 })
 
-test.runIf(skipUnless('partitions', canPart(), 'needs root, namespaces and iptables'))('partitions', async () => {
-  expect((await trial('partitions')).stdout).toMatch(/an isolated leader steps down +[1-9]\d* ms/)
-})
-
-describe.runIf(skipUnless(...needsEtcd))('with shards', () => {
-  test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('shard_move', async () => {
-    expect((await trial('shard_move')).stdout).toMatch(/^met +missing or surplus keys/m)
-  })
-})
-
 test('cluster measures, or says which programs it lacks', async () => {
   const canMeasure = ['etcd', 'h2load', 'redis-benchmark'].every(hasCommand)
   expect((await trial('cluster')).stdout).toContain(canMeasure ? 'writes, ratio to etcd' : 'is not installed')
@@ -210,12 +171,6 @@ test('micro: every file of bench/profiling/micro', async () => {
     expect(stdout).toContain(`${/(\w+)\.mjs/.exec(path)?.[1]}: `)
 })
 
-test('soak, and a picture of its curves', async () => {
-  expect((await trial('soak')).stdout).toMatch(/^disk, never closed +[▁-█]{3} /m)
-  const { stdout } = await runNode(['bench/run.mjs', 'picture', at('soak.json')])
-  expect(stdout).toMatch(/^<svg.*3 days at a constant amount of live data/)
-})
-
 test('gaps, and a picture of its results', async () => {
   await trial('gaps')
   const args = ['bench/run.mjs', 'picture', at('gaps.json'), `--out=${at('peers.svg')}`]
@@ -231,9 +186,9 @@ test('compare, with varve as the other store', async () => {
   expect(results).toMatchObject({ failed: [], results: [{ name: 'get.c1', best: 'twin' }] })
 })
 
-test('compare structures, beside a busy process', async () => {
-  const results = await trial('compare', 'structures', '--busy', '--rounds=1', '--only=hash.get')
-  expect(results).toMatchObject({ busyProcesses: 1, failed: [], results: [{ name: 'hash.get' }] })
+test('compare, beside a busy process', async () => {
+  const results = await trial('compare', 'sizes', '--busy', '--rounds=1', '--only=get.c1')
+  expect(results).toMatchObject({ busyProcesses: 1, failed: [], results: [{ name: 'get.c1' }] })
 })
 
 // These runs are no trials, so the long form installs the rivals that are no development packages.
@@ -277,11 +232,6 @@ test.runIf(skipUnless('redis-server', hasRedis && isLinux, 'needs Linux and redi
 
 test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-tools'))('queues', async () => {
   expect(await trial('queues', ...(isWhole ? [] : ['--only=connection']))).toMatchObject({ bench: 'queues' })
-  expect(await trial('queue_bulk', ...(isWhole ? [] : ['--only=clean']))).toMatchObject({ bench: 'queue_bulk' })
-})
-
-test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-tools'))('commands', async () => {
-  expect((await trial('commands')).stdout).toContain('The ten worst')
 })
 
 test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('counts', async () => {
@@ -294,15 +244,11 @@ test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('count
   expect(output.stdout).toMatch(/ lib\/\S+\.ts$/m)
 })
 
-test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('failover', async () => {
-  const { results } = (await trial('failover', ...(isWhole ? [] : ['--only=varve']))) as { results?: unknown[] }
-  expect(results?.[0]).toMatchObject({ name: 'varve', accepted: 100, completed: 100 })
-})
-
 test('every file in bench/ belongs to a suite', () => {
   const files = Object.values(suites).map(({ file }) => file.replace('.', 'bench'))
-  const others = ['bench/run.mjs', 'bench/profiling/opening-process.mjs', 'bench/profiling/serve-process.mjs']
-  expect(pathsUnder('bench', /^bench\/((figures|gates|profiling)\/)?[^/]+\.mjs$/)).toEqual([...files, ...others].sort())
+  expect(pathsUnder('bench', /^bench\/((figures|gates|profiling)\/)?[^/]+\.mjs$/)).toEqual(
+    [...files, 'bench/run.mjs'].sort()
+  )
 })
 
 describe('bench/native', () => {

@@ -5,7 +5,6 @@ import { expect, test } from 'vitest'
 import { collectionsIn, GapWatch, Longest } from '../../../bench/support/gaps.mjs'
 import { functionsIn } from '../../../bench/support/profile.mjs'
 import { limit, limitLines, median } from '../../../bench/support/report.mjs'
-import { sleepsIn } from '../../../bench/support/sleeps.mjs'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { runNode } from '../../support/varve.ts'
 
@@ -49,13 +48,6 @@ test('a blocked loop is a gap, and what ran in it is told', async () => {
   if (parts === undefined || !('cpuMs' in parts)) return
   expect(parts.cpuMs + parts.waitingMs + parts.blockedMs).toBeCloseTo(maxMs, 0)
   expect(parts.stolenMs).toBeGreaterThanOrEqual(0)
-})
-
-test('the blocked time of a gap is divided among the sleeps within it', () => {
-  const disk = (atMs: number) => ({ atMs, isDisk: true, where: 'io_schedule' })
-  const sleeps = [disk(99), disk(101), disk(104), { atMs: 107, isDisk: false, where: 'futex_wait' }, disk(111)]
-  expect(sleepsIn({ ...gap, blockedMs: 6 }, sleeps)).toEqual({ diskMs: 4, sleptIn: { io_schedule: 4, futex_wait: 2 } })
-  expect(sleepsIn({ ...gap, blockedMs: 6 }, [])).toEqual({ diskMs: 0, sleptIn: {} })
 })
 
 test('functions are told by their own time within the span', () => {

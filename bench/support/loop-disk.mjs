@@ -1,12 +1,11 @@
-// PowerDisk: an ext4 file system on a loop device that can lose all data that was not synced. It needs Linux and root.
+// LoopDisk: an ext4 file system on a loop device, with a fixed size. It needs Linux and root.
 
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
-import { cutPower } from '../../scripts/support/power-cut.mjs'
 
 const run = (program, ...args) => execFileSync(program, args, { stdio: 'pipe' })
 
-export class PowerDisk {
+export class LoopDisk {
   #path
   #image
 
@@ -19,15 +18,6 @@ export class PowerDisk {
     truncateSync(this.#image, bytes)
     run('mkfs.ext4', '-q', '-F', this.#image)
     this.#mount()
-  }
-
-  /** Leaves the disks as they would be after a power cut and a restart. Their users must have been killed. */
-  static cut(disks) {
-    cutPower(disks.map((disk) => disk.#path))
-    for (const disk of disks) {
-      run('umount', '--lazy', disk.#path)
-      disk.#mount()
-    }
   }
 
   remove() {
