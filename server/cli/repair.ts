@@ -71,7 +71,7 @@ function lineOf(collection: RepairedCollection): string {
   return `${action.padEnd(9)}${collectionText(collection)}: ${outcome}`
 }
 
-const isPart = (bound: KeyBound | undefined): boolean => bound?.space === 0 && isSubkey(bound.key)
+const isSubkeyBound = (bound: KeyBound | undefined): boolean => bound?.space === 0 && isSubkey(bound.key)
 
 function lossText(lost: Lost): string {
   if (lost.kind === 'writes') {
@@ -80,7 +80,7 @@ function lossText(lost: Lost): string {
       ? `writes from sequence ${sequenceFirst} on`
       : `writes of sequences ${sequenceFirst} to ${sequenceLast}`
   }
-  if (isPart(lost.first) && isPart(lost.last)) return 'entries of collections'
+  if (isSubkeyBound(lost.first) && isSubkeyBound(lost.last)) return 'entries of collections'
   const first = lost.first === undefined ? 'from the first key' : `from ${keyText(lost.first.key)}`
   const last = lost.last === undefined ? 'to the last key' : `to ${keyText(lost.last.key)}`
   return lost.kind === 'keys'

@@ -7,7 +7,9 @@ namespace varve {
 
 namespace {
 
-bool ConcernsOnlyParts(const Operation& operation) {
+// The first byte is the id of the system space. The second is 1 for a subkey of a collection, and
+// 2 for its owner (lib/collections/structures/subkeys.ts).
+bool ConcernsOnlySubkeys(const Operation& operation) {
   const Slice first("\0\1", 2), end("\0\3", 2);
   if (operation.key < first) return false;
   return operation.kind == Kind::kRangeTombstone ? operation.value <= end : operation.key < end;
@@ -59,7 +61,7 @@ bool HoldsHeads(Slice payload) {
 bool WritesSystemSpace(Slice payload) {
   OperationReader reader(payload);
   for (Operation operation; reader.Next(&operation);) {
-    if (operation.key.starts_with('\0') && !ConcernsOnlyParts(operation)) return true;
+    if (operation.key.starts_with('\0') && !ConcernsOnlySubkeys(operation)) return true;
   }
   return false;
 }

@@ -35,7 +35,7 @@ class ScanWalk {
   const View& view() const { return sources_.view(); }
   const std::shared_ptr<const View>& shared_view() const { return sources_.shared_view(); }
   const ScanDemand& demand() const { return sources_.demand(); }
-  // The caller has chosen another place, so what it has taken before says little about its needs.
+  // A scan reads further ahead the more entries its caller has taken. A seek restarts that count.
   void NoteSeek() { sources_.demand().taken_at_seek = demand().taken; }
   // Sets the position. REQUIRES: in a forward scan, `key` is at least the lower of the two bounds.
   void SetPosition(Slice key);

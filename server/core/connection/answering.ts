@@ -9,6 +9,16 @@
 //
 // The replies to a chunk of input are sent together, which saves system calls. But if its groups wait one after the other, as
 // for a slow disk, the finished replies are sent before the next wait, because a client gives up after a long silence.
+//
+// One group runs at a time: `#pending` holds it if it is a burst, and `#group` otherwise. Three flags carry the outcome of
+// a group to later ones. For example, a leader gets `GET a`, `KEYS *` and `GET b` in one chunk, as three groups. The first
+// waits for a read barrier. The other two had arrived before that wait began, so the barrier also shows every write that they
+// must see. `isConfirmed` records this, and they need no barrier of their own. A commit on this member does the same. The
+// flag is cleared by the next chunk, and by a request that may write, because that write may run on another member. But
+// suppose that a closed connection still had writes to run when the first group began to wait. These may be committed after
+// the barrier, and later reads must see them. Then `#mayConfirm` is false, and the next group waits again. The third flag
+// concerns a mixed group, such as `SET a 1`, `GET long`, `SET b 2`. Its job may end before the GET, whose value is too long,
+// and the same group would end there again. So `#hasMixingFailed` lets the GET run in a group of reads.
 import { performance } from 'node:perf_hooks'
 import { turn } from '../../base/net/turn.ts'
 import { errorReply, type Reply, sizeOf } from '../../base/protocol/reply.ts'
@@ -44,7 +54,7 @@ import type { WriteOrder } from './write-order.ts'
 const longReadsMax = 4
 /** The largest factor by which a group may have more requests than the one before it. */
 const growthMax = 8
-/** This many GETs leave a burst together. */
+/** If the fast path cannot answer a GET of a burst, up to this many GETs from that one on become ordinary requests. */
 const singlesMax = 32
 /** This many requests may always share a wait. */
 const sharingMin = 32
@@ -97,9 +107,7 @@ export class Answering implements Output, Asker {
   readonly #memory: Memory
   /** Whether writes wait for the store, so that other requests share their wait. */
   readonly #isSynced: boolean
-  /** No closed connection had writes left when the running requests began, so their barrier or commit shows these. */
   #mayConfirm = false
-  /** The last group was mixed, and has got no reply or has ended before a read. That would happen again. */
   #hasMixingFailed = false
   /** The maximum number of reads in the next group. */
   #readsMax: number
