@@ -6,8 +6,6 @@ import { join } from 'node:path'
 import { Command } from 'commander'
 import { type ChangedKey, open, type Rewritten } from '../../lib/index.ts'
 import { changeKeyIn, type KeyOption, parseKey, rewriteIn } from '../../lib/internal/tools.ts'
-import { encryptionObstacle } from '../cluster/member/membership/member-list.ts'
-import { NodeMetadata } from '../cluster/member/node-metadata.ts'
 import { removeWorkingCopies } from '../cluster/member/recovery/working-copy.ts'
 import { copying, type JsonFlag } from '../tooling/local/copying.ts'
 import { leftoverText } from '../tooling/local/database-errors.ts'
@@ -47,7 +45,6 @@ export const encryptCommand = (): Command =>
       const newEncryptionKey = newKeyOf(flags)
       const old = await keyFor(dir, true)
       const done = await copying('encrypt', async (_, options) => {
-        await refuseOldCluster(dir)
         const rewritten = await rewriteIn(dir, { ...options, ...old, newEncryptionKey })
         return tidied(dir, { encryptionKey: newEncryptionKey }, rewritten)
       })
@@ -101,14 +98,6 @@ function newKeyOf({ newKeyFile }: Flags): Buffer {
   } catch (error) {
     throw exit(exitCodes.usage, messageOf(error))
   }
-}
-
-async function refuseOldCluster(dir: string): Promise<void> {
-  const metadata = await NodeMetadata.read(dir).catch((error) =>
-    Promise.reject(exit(exitCodes.failed, messageOf(error)))
-  )
-  const obstacle = metadata?.clusterId === undefined ? undefined : encryptionObstacle(metadata.clusterVersion)
-  if (obstacle !== undefined) throw exit(exitCodes.failed, obstacle)
 }
 
 /** The names of a server's temporary files by their folder. A program may keep other files in the directory. */

@@ -21,7 +21,7 @@ const peerMessageKinds = [
   'keyspace',
   'cluster-port',
   'sentinel-barrier',
-  // Only varve 0.4.0 and earlier send this.
+  // No member sends this. It keeps the positions of the later kinds, which are sent.
   'handover',
   'deliveries',
   'waits',
@@ -41,8 +41,6 @@ interface PeerMessage {
 
 /** A message has to fit into a frame of the transport. */
 export const peerMessageBytesMax = 2 ** 30
-/** A member of varve 0.3.0 drops its answers while a longer record waits in its queue. */
-export const formerPeerMessageBytesMax = 64 * 2 ** 20
 
 const headBytes = 5
 

@@ -2,7 +2,7 @@
 // with each start, so it is not stored: every server announces its own in a peer message, { port, asks }. The receiver of
 // `asks` answers with its port. For a member that has announced none, its ordinary port is used.
 
-import { type Fields, features, fieldsOf, supports } from '../../../lib/internal/base.ts'
+import { type Fields, fieldsOf } from '../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../peers/messages.ts'
 import { type ClusterMember, type ClusterView, endpointOf, leaderOf, memberOf, othersOf } from './view.ts'
 
@@ -39,9 +39,8 @@ export class ClusterPorts {
     return endpointOf({ host: leader.host, port: this.of(leader) })
   }
 
-  /** A member that went back to cluster version 1 cannot withdraw its announcement. */
-  of({ id, port, version }: ClusterMember): number {
-    return supports(version, features.peerServices) ? (this.#ports.get(id) ?? port) : port
+  of({ id, port }: ClusterMember): number {
+    return this.#ports.get(id) ?? port
   }
 
   /** Has to be called about once a second, because messages can be lost. */

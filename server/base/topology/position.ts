@@ -1,5 +1,4 @@
-// Position: how far a member is in the log. It sends this to all others once a second, as a peer message. Members of
-// varve 0.5.0 neither get nor send it.
+// Position: how far a member is in the log. It sends this to all others once a second, as a peer message.
 import { type Fields, fieldsOf, isCount } from '../../../lib/internal/base.ts'
 
 export interface ReportedSnapshot {

@@ -50,6 +50,8 @@ export interface PeerProgress {
   readonly matchIndex: number | undefined
   /** Set while this member's lookups of the peer's name are slow or fail. */
   readonly lookup?: LookupTrouble | undefined
+  /** Set while the peer runs a release that this member refuses. It says what to do. */
+  readonly versionFault?: string | undefined
 }
 
 /** How long the syncs of a member's log take. */
@@ -67,10 +69,6 @@ export interface PeerMessages extends Pick<PeerDispatcher<string>, 'on'> {
    * `shareBytesMax`, by default 64 MiB. One long message does not count.
    */
   send(to: string, message: Uint8Array, shareBytesMax?: number): boolean
-  /** False for members of varve 0.3.0 and earlier. */
-  takesLongMessages(id: string): boolean
-  /** False for members of varve 0.6.0 and earlier. */
-  takesMixedGroups(id: string): boolean
   /** Whether so many bytes are on their way to or from the member that the messages behind them may be late. */
   isTransferring(id: string): boolean
 }

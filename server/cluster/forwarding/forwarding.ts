@@ -9,7 +9,7 @@
 //    the leader answers the first ones, so that the client sees progress, and the connection sends the others again.
 // 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
 //    client's connection. A transaction usually travels as a message of its own, with `watched`: only that form carries
-//    watched keys, and a leader of varve 0.6.0 or earlier knows no other. In a mixed group it is one EXEC with its commands in `queued`.
+//    watched keys. In a mixed group it is one EXEC with its commands in `queued`.
 // 4. A mixed group, that is, reads and writes of a pipeline that travel together, is one job on the leader. The connection goes
 //    on with what has not run. After a refusal, its requests go separately, unless they have to run together
 //    (core/execute/atomic-sections.ts).
@@ -22,7 +22,7 @@
 
 import { sleep, WakeSignal } from '../../../lib/internal/base.ts'
 import { messageIdOf } from '../../base/peers/message-ids.ts'
-import { encodePeerMessage } from '../../base/peers/messages.ts'
+import { encodePeerMessage, peerMessageBytesMax } from '../../base/peers/messages.ts'
 import { PendingCalls } from '../../base/peers/pending-calls.ts'
 import { type CommandRequest, wordOf } from '../../base/protocol/description.ts'
 import { missingArray, type Reply, unknownOutcome } from '../../base/protocol/reply.ts'
@@ -55,7 +55,6 @@ import {
   type ForwardResponse,
   hasLongArray,
   hasManyArguments,
-  messageBytesMaxTo,
   packRequests,
   parseForwardRequest,
   parseForwardResponse,
@@ -159,12 +158,6 @@ export class Forwarder implements Forwarding {
     return this.#request({ ...senderOf(caller), ...options, requests }, caller)
   }
 
-  get takesMixedGroups(): boolean {
-    const { view } = this.#context
-    const id = leaderOf(view)?.id ?? view.ownId
-    return id === view.ownId || view.peerMessages?.takesMixedGroups(id) !== false
-  }
-
   async forwardMixed(
     requests: readonly ForwardedRequest[],
     caller: Caller,
@@ -188,8 +181,6 @@ export class Forwarder implements Forwarding {
 
   async exec(requests: readonly CommandRequest[], watched: readonly Watched[], caller: Caller): Promise<Reply> {
     const { store } = this.#context
-    // A leader of varve 0.2.0 checks only sequences, so this member first learns of all writes that came before EXEC.
-    if (watched.some(({ sequence }) => sequence === undefined)) await store.reads.barrier()
     if (watched.some(isTouched)) return missingArray
     const upTo = watched.length > 0 ? { watchedUpTo: store.watches.applied } : {}
     const seen = watched.map(({ database, key, sequence = null, epoch }) => ({
@@ -202,7 +193,7 @@ export class Forwarder implements Forwarding {
     const sent = requests.map((request) =>
       request.name === 'AUTH' ? { name: 'AUTH', args: [Buffer.alloc(0)] } : request
     )
-    const payload = { ...senderOf(caller), requests: sent, watched: seen, ...upTo, publishes: true }
+    const payload = { ...senderOf(caller), requests: sent, watched: seen, ...upTo, publishes: true } as const
     const [reply] = await this.#request(payload, caller)
     return reply ?? unknownOutcome
   }
@@ -281,15 +272,14 @@ export class Forwarder implements Forwarding {
     if (leader === undefined) return repeated(refused, count)
     if (leader.id === view.ownId) return this.#execute(payload, publisher)
     const isMixed = payload.isMixed === true
-    if (isMixed && !this.takesMixedGroups) return []
     const id = ++this.#lastId
-    const isPacked = hasManyArguments(payload.requests) && view.peerMessages?.takesLongMessages(leader.id) === true
-    const body = isPacked ? { ...payload, requests: [], packed: await packRequests(payload.requests) } : payload
+    const body = hasManyArguments(payload.requests)
+      ? { ...payload, requests: [], packed: await packRequests(payload.requests) }
+      : payload
     if (this.#isClosed) return repeated(refused, count)
     const follows = predecessorAt(leader.id, publisher, nowMs())
     const message = encodeForwardRequest({ ...body, follows, id, run: server().runId })
-    const bytesMax = messageBytesMaxTo(view, leader.id)
-    if (message.length > bytesMax) return isMixed ? [] : repeated(tooLarge(bytesMax), count)
+    if (message.length > peerMessageBytesMax) return isMixed ? [] : repeated(tooLarge, count)
     if (view.peerMessages?.send(leader.id, message, shareBytesFor(server().limits.inputBytesTotalMax)) !== true)
       return repeated(refused, count)
     return this.#pending.add(id, {
@@ -363,7 +353,7 @@ export class Forwarder implements Forwarding {
       return encodePeerMessage('forwarded', { id, run, published, ...body } satisfies ForwardResponse)
     }
     const message = encode(replies)
-    const isTooLong = message.length > messageBytesMaxTo(this.#context.view, from)
+    const isTooLong = message.length > peerMessageBytesMax
     this.#answer(from, isTooLong ? encode(repeated(unknownOutcome, replies.length)) : message)
   }
 
@@ -380,13 +370,13 @@ export class Forwarder implements Forwarding {
 }
 
 function executeAs(caller: Caller, payload: ForwardPayload): Promise<readonly Reply[]> {
-  const { language, requests, watched, watchedUpTo, publishes, isMixed, mayEndEarly } = payload
+  const { language, requests, watched, watchedUpTo, isMixed, mayEndEarly } = payload
   if (isMixed === true) return executeMixed(requests, caller)
   if (watched !== undefined) caller.transaction = newTransaction()
   const accepted = requests.map((request) => acceptForwarded(request, caller, language))
   return watched === undefined
     ? dispatchAll(accepted, caller, mayEndEarly === true ? messageMsMax : undefined)
-    : executeTransaction(watched, watchedUpTo, publishes === true, caller).then((reply) => [reply])
+    : executeTransaction(watched, watchedUpTo, caller).then((reply) => [reply])
 }
 
 const acceptForwarded = ({ name, args, clientName }: CommandRequest, caller: Caller, language: 'line' | 'resp') =>
@@ -417,7 +407,6 @@ function acceptQueued(queued: readonly CommandRequest[], caller: Caller): Admitt
 async function executeTransaction(
   watched: NonNullable<ForwardRequest['watched']>,
   watchedUpTo: number | undefined,
-  publishes: boolean,
   caller: Caller
 ): Promise<Reply> {
   const { transaction, server } = caller
@@ -431,7 +420,7 @@ async function executeTransaction(
     watch: watches.begin(database, key)
   }))
   try {
-    return await transact(transaction.requests as AdmittedRequest[], seen, caller, watchedUpTo, publishes)
+    return await transact(transaction.requests as AdmittedRequest[], seen, caller, watchedUpTo)
   } finally {
     endAll(seen, watches)
   }

@@ -10,26 +10,16 @@
 import { setImmediate } from 'node:timers/promises'
 import { fieldsOf, isCount, isObject } from '../../../lib/internal/base.ts'
 import type { MessageId } from '../../base/peers/message-ids.ts'
-import {
-  decodePeerMessage,
-  encodePeerMessage,
-  formerPeerMessageBytesMax,
-  peerMessageBytesMax
-} from '../../base/peers/messages.ts'
+import { decodePeerMessage, encodePeerMessage, peerMessageBytesMax } from '../../base/peers/messages.ts'
 import { encodeInChunks, splitReplies } from '../../base/protocol/chunks.ts'
 import type { CommandRequest } from '../../base/protocol/description.ts'
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { encodeResp } from '../../base/protocol/resp-encoder.ts'
-import type { ClusterView } from '../../base/topology/view.ts'
 import type { ForwardedRequest, ForwardOptions } from '../../core/commands/base/caller.ts'
 import { databaseIndexes } from '../../core/store/store.ts'
 
 export const refused = errorReply(noLeaderTexts.notForwarded, 'NO_LEADER')
-
-/** The longest request or answer for a member. */
-export const messageBytesMaxTo = ({ peerMessages }: ClusterView, id: string): number =>
-  peerMessages?.takesLongMessages(id) === false ? formerPeerMessageBytesMax : peerMessageBytesMax
 
 export const shareBytesMin: number = 64 * 2 ** 20
 
@@ -39,10 +29,10 @@ export const shareBytesMin: number = 64 * 2 ** 20
  */
 export const shareBytesFor = (bytesTotalMax: number): number => Math.max(bytesTotalMax, shareBytesMin)
 
-export function tooLarge(bytesMax: number): Reply {
-  const advice = bytesMax < peerMessageBytesMax ? 'send the request to the leader, or upgrade it' : 'divide the request'
-  return errorReply(`a follower forwards at most ${bytesMax} bytes at once; ${advice}`, 'TOO_LARGE')
-}
+export const tooLarge: Reply = errorReply(
+  `a follower forwards at most ${peerMessageBytesMax} bytes at once; divide the request`,
+  'TOO_LARGE'
+)
 
 /** The body of a request to the leader. */
 export interface ForwardRequest extends ForwardOptions {
@@ -66,13 +56,10 @@ export interface ForwardRequest extends ForwardOptions {
     readonly sequence: number | null
     readonly epoch?: number | undefined
   }[]
-  /**
-   * The sender has seen no change of the watched keys up to this index of the log. Members of varve 0.2.0 neither send
-   * nor read it.
-   */
+  /** The sender has seen no change of the watched keys up to this index of the log. */
   readonly watchedUpTo?: number | undefined
-  /** The leader publishes the messages of the transaction. Members of varve 0.5.0 neither set nor read it, and the sender then does. */
-  readonly publishes?: boolean | undefined
+  /** Set for a transaction. Without it, a leader of 0.8.0 does not publish the messages of the transaction. */
+  readonly publishes?: true
   /** The message that those of the requests have to follow. */
   readonly follows?: MessageId | undefined
 }
@@ -80,10 +67,7 @@ export interface ForwardRequest extends ForwardOptions {
 export type ForwardPayload = Omit<ForwardRequest, 'id' | 'run'>
 
 export interface ForwardResponse extends Pick<ForwardRequest, 'id' | 'run'> {
-  /**
-   * One reply for each request that has run. `refused`: nothing was executed. `running`: the replies follow later;
-   * members of varve 0.3.0 drop that message.
-   */
+  /** One reply for each request that has run. `refused`: nothing was executed. `running`: the replies follow later. */
   readonly replies: readonly Reply[] | 'refused' | 'running'
   /** @see refusalOfSection. There are no replies then, so members of varve 0.7.0 run the requests one by one. */
   readonly refusal?: Reply | undefined

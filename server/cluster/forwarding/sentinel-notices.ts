@@ -3,12 +3,11 @@
 // The other members are first asked to hold the writes of such clients (sentinel-hold.ts), with the peer messages
 // { asked: id, holds } and { answered: id }. Nothing is asked without a Sentinel client, or if the former leader is lost.
 
-import { type Fields, features, fieldsOf, supports } from '../../../lib/internal/base.ts'
+import { type Fields, fieldsOf } from '../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../base/peers/messages.ts'
 import { PendingCalls } from '../../base/peers/pending-calls.ts'
 import type { LeaderSwitch } from '../../base/topology/leader-watch.ts'
 import type { ShardLinks } from '../../base/topology/shards/view.ts'
-import { memberOf } from '../../base/topology/view.ts'
 import { listensToSentinels } from '../../core/commands/cluster/sentinel.ts'
 import type { HoldContext, SentinelHold } from './sentinel-hold.ts'
 
@@ -102,7 +101,6 @@ export class SentinelNotices {
   #canAnswer(id: string): boolean {
     const { view } = this.#context
     if (id === view.ownId) return true
-    if (!supports(memberOf(view, id)?.version, features.peerServices)) return false
     return view.peers.some((peer) => peer.id === id && peer.isConnected)
   }
 

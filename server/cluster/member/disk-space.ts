@@ -50,7 +50,7 @@ interface Report {
   readonly needsAll: boolean
   /** The longest record that the member can store. */
   readonly roomBytes: number
-  /** @see Health.reserveRoomBytes. Members of varve 0.3.0 do not report it. */
+  /** @see Health.reserveRoomBytes. */
   readonly reserveRoomBytes: number
 }
 

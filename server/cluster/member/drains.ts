@@ -28,8 +28,6 @@ export interface DrainsContext {
   readonly clock: Clock
   /** Differs after each start of this member. */
   readonly incarnation: string
-  /** Whether a peer runs a version of varve that answers no calls. */
-  readonly isOutdated: (id: number) => boolean
 }
 
 interface Drain {
@@ -147,16 +145,13 @@ export class Drains implements DrainControl {
 
   /** Resolves with the incarnation of a member, or with undefined if the call fails. */
   async #ask(id: string, call: 'run' | 'healthy-run'): Promise<string | undefined> {
-    const { view, calls, isOutdated } = this.#context
-    if (isOutdated(Number(id)))
-      return view.peers.some((one) => one.id === id && one.isConnected) ? 'outdated' : undefined
-    const answer = await calls.call(Number(id), call).catch(() => undefined)
+    const answer = await this.#context.calls.call(Number(id), call).catch(() => undefined)
     return answer && String(answer['run'])
   }
 
   async #restartObstacleOf(id: string): Promise<string | undefined> {
-    const { view, calls, isOutdated } = this.#context
-    const answer = isOutdated(Number(id)) ? undefined : await calls.call(Number(id), 'run').catch(() => undefined)
+    const { view, calls } = this.#context
+    const answer = await calls.call(Number(id), 'run').catch(() => undefined)
     if (typeof answer?.['obstacle'] !== 'string') return undefined
     return `Member ${memberOf(view, id)?.name} may be unable to return after a restart. ${answer['obstacle']}`
   }

@@ -30,6 +30,7 @@ export class Leadership {
   #last: NodeId = none
   #isReady = false
   #isHolding = false
+  #awaitsRaise = false
   /** Refused calls share one error, because its stack trace costs more than the rest of a refusal. */
   #notLeader: StoreError | undefined
 
@@ -61,7 +62,7 @@ export class Leadership {
    * if no leader is known in time.
    */
   whenReady(): Promise<void> | undefined {
-    if (this.#isReady && !this.#isHolding && this.#waiting.count === 0) return undefined
+    if (this.#isReady && !this.#isHolding && !this.#awaitsRaise && this.#waiting.count === 0) return undefined
     return new Promise((resolve, reject) => {
       this.#waiting.add({ resolve, reject }, this.#context.nowMs())
       this.#answerWaiting()
@@ -75,6 +76,12 @@ export class Leadership {
   /** Makes further calls of `whenReady` wait although this member leads, at most until it loses the leadership. */
   hold(isHolding: boolean): void {
     this.#isHolding = isHolding
+    this.#answerWaiting()
+  }
+
+  /** Makes the calls of `whenReady` on a leader wait until the cluster version is raised (membership/version-raise.ts). */
+  awaitRaise(awaitsRaise: boolean): void {
+    this.#awaitsRaise = awaitsRaise
     this.#answerWaiting()
   }
 
@@ -113,7 +120,8 @@ export class Leadership {
 
   #answerWaiting(): void {
     const isElsewhere = this.#leader !== none && !this.isLeader
-    if (this.#isHolding || (!this.#isReady && !isElsewhere)) return
+    const mayDecide = this.#isReady && !this.#awaitsRaise
+    if (this.#isHolding || (!mayDecide && !isElsewhere)) return
     for (let call = this.#waiting.shift(); call !== undefined; call = this.#waiting.shift()) {
       if (this.#isReady) call.resolve()
       else call.reject(this.notLeader())

@@ -22,8 +22,6 @@ export interface ClusterMemberOptions {
   readonly sendSnapshot: (message: InstallSnapshot) => Promise<void>
   /** The peer passes the message to its `peerDispatcher`, unless it is lost. */
   readonly sendPeerMessage: (to: NodeId, message: Buffer) => void
-  /** Whether a peer runs a version of varve that ignores these messages. */
-  readonly isOutdated?: (id: NodeId) => boolean
   /** Without it the members are fixed, and an old copy of the directory is not recognized. */
   readonly peers?: Peers
   readonly onClock?: OnClock

@@ -10,7 +10,7 @@
 // the entries up to there. So the GET sees the SET.
 
 import type { Stats } from '../../../lib/index.ts'
-import { features, fieldsOf, type Spans, supports } from '../../../lib/internal/base.ts'
+import { fieldsOf, type Spans } from '../../../lib/internal/base.ts'
 import { emptyBody, type IncomingSnapshot, type LogEntry, type Member } from '../../../lib/internal/member.ts'
 import { isTransientIoError, type Retry } from '../../../lib/internal/store.ts'
 import { PeerDispatcher } from '../../base/peers/dispatcher.ts'
@@ -255,8 +255,7 @@ export class ClusterMember implements Store {
       onInstalled: (index) => {
         this.databases.replaced()
         this.watches.reset()
-        this.#appliedUpTo(index, true)
-        this.participation?.applied([])
+        this.#appliedUpTo(index, true, [])
       },
       onReads: (states) => this.#readIndex.answered(states),
       onRole: (state) => this.#onRole(state),
@@ -265,23 +264,15 @@ export class ClusterMember implements Store {
     })
   }
 
-  #takesReports(peer: NodeId): boolean {
-    const { peers, isOutdated } = this.#options
-    return isOutdated?.(peer) !== true && supports(peers?.versionOf(peer), features.progressReports)
-  }
-
   #makeCatchUps(): CatchUps {
     const { member, nowMs, sendPeerMessage, logBytesMax, onObstacle = () => {} } = this.#options
     member.logBytesMax = logBytesMax
-    const send = (to: NodeId, message: Buffer): void => {
-      if (this.#takesReports(to)) sendPeerMessage(to, message)
-    }
     const catchUps = new CatchUps({
       member,
       states: this.states,
       status: () => this.#driver.status,
       nowMs,
-      send,
+      send: sendPeerMessage,
       onObstacle
     })
     this.peerDispatcher.on('position', positionOf, (from, position) => catchUps.receive(from, position))
@@ -311,7 +302,6 @@ export class ClusterMember implements Store {
         this.#driver.writingTicks > 0 || this.isInstalling
           ? undefined
           : this.#options.receivedBytes?.(this.#leadership.leader),
-      takesReports: (peer) => peer === id || this.#takesReports(peer),
       send: sendPeerMessage
     })
   }
@@ -373,13 +363,23 @@ export class ClusterMember implements Store {
       driver: this.#driver,
       leadership: this.#leadership,
       time: this.time,
-      syncTicks: this.#syncTicks
+      syncTicks: this.#syncTicks,
+      markUnmaintained: () => this.#markUnmaintained()
     }
     return peers && new Participation({ ...config, ...parts, peers, onOutdated: (error) => this.fail(error) })
   }
 
+  async #markUnmaintained(): Promise<void> {
+    if (!this.databases.hasIndexes()) return
+    const isShard = this.databases.ownership !== undefined
+    await this.#writes.decideFirst({
+      keys: [],
+      decide: ({ workspace }) => this.indexes.markUnmaintained(workspace, isShard)
+    })
+  }
+
   #makeTime(): LogTime {
-    const { member, nowMs, sendPeerMessage, isOutdated = () => false, onClock = () => {} } = this.#options
+    const { member, nowMs, sendPeerMessage, onClock = () => {} } = this.#options
     return new LogTime({
       id: member.identity.memberId,
       storage: member,
@@ -387,7 +387,6 @@ export class ClusterMember implements Store {
       monotonicMs: nowMs,
       voters: () => this.#driver.status.membership,
       send: sendPeerMessage,
-      isOutdated,
       propose: (timeMs) => this.#proposeEmpty(timeMs),
       syncMs: this.#syncMs,
       onClock
@@ -487,7 +486,7 @@ export class ClusterMember implements Store {
     this.#stalledLeader.tick()
     this.#writes.tick()
     this.participation?.tick()
-    if (supports(this.cluster?.version, features.loggedExpiries)) this.#expiries?.tick()
+    this.#expiries?.tick()
     this.#orphanGc.tick()
   }
 
@@ -721,8 +720,7 @@ export class ClusterMember implements Store {
     if (!entries.some(isLong)) this.#report(entries)
     if (!this.#leadership.isReady && last.term === this.#driver.status.term) this.#leadership.ready()
     this.#writes.entriesApplied(entries)
-    this.#appliedUpTo(last.index, entries.some(isOfSystem))
-    this.participation?.applied(entries)
+    this.#appliedUpTo(last.index, entries.some(isOfSystem), entries)
   }
 
   #report(entries: readonly RaftEntry[]): void {
@@ -736,11 +734,12 @@ export class ClusterMember implements Store {
   }
 
   /** The database holds every entry up to `index`, applied one by one or installed with a snapshot. */
-  #appliedUpTo(index: LogIndex, changesSystem: boolean): void {
+  #appliedUpTo(index: LogIndex, changesSystem: boolean, entries: readonly RaftEntry[]): void {
     this.#applied = index
     this.#writes.appliedUpTo(index)
     if (changesSystem) this.#readRecords()
-    this.#readIndex.applied(index)
+    this.participation?.applied(entries)
+    if (this.participation?.raise.isDue !== true) this.#readIndex.applied(index)
     this.time.answerWaiting()
   }
 }

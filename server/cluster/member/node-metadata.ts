@@ -5,7 +5,7 @@
 // The format version is the lowest cluster version that a varve must support to start with this directory.
 import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { features, firstClusterVersion, newestClusterVersion } from '../../../lib/internal/base.ts'
+import { firstClusterVersion, newestClusterVersion } from '../../../lib/internal/base.ts'
 import { replaceDataFile } from '../../base/files/replace-file.ts'
 import { type NodeId, none } from '../raft/types.ts'
 import type { BootstrapRecord } from './bootstrap/bootstrap.ts'
@@ -131,11 +131,7 @@ export class NodeMetadata {
   }
 
   #replace(): Promise<void> {
-    const { retired, recoveringTo } = this.#state
-    const formatVersion = Math.max(
-      this.clusterVersion,
-      (retired ?? recoveringTo) === undefined ? firstClusterVersion : features.memberChanges.clusterVersion
-    )
+    const formatVersion = this.clusterVersion
     return replaceDataFile(this.#directory, fileName, `${JSON.stringify({ formatVersion, ...this.#state })}\n`)
   }
 }

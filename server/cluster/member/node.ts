@@ -1,13 +1,13 @@
 // ClusterNode: a running member with its directory, its connections and its clock.
 //
-//   startNode ─▶ read metadata and directory ─▶ (found or join a cluster) ─▶ openMember ─▶ ClusterMember ─▶ ticks
+//   startNode ─▶ read metadata and directory ─▶ (found or join a cluster) ─▶ check its version ─▶ openMember ─▶ ClusterMember ─▶ ticks
 //
 // Time advances by at most one tick in a turn of the event loop, after the sockets were read, and missed ticks are not
 // made up for. After the event loop was blocked, the messages that arrived in the meantime are thus handled before a
 // peer is considered silent.
 
 import { randomBytes, randomInt, randomUUID } from 'node:crypto'
-import { type Clock, features, supports } from '../../../lib/internal/base.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import { type Member, openMember } from '../../../lib/internal/member.ts'
 import { lookupText } from '../../../lib/internal/names.ts'
 import { freeBytesAt } from '../../base/files/free-bytes.ts'
@@ -16,6 +16,7 @@ import { turn } from '../../base/net/turn.ts'
 import { encodePeerMessage } from '../../base/peers/messages.ts'
 import type { CatchUp } from '../../base/topology/catch-up.ts'
 import { deadlines, msOf } from '../../base/topology/deadlines.ts'
+import { oldestServedVersion } from '../../base/topology/served-version.ts'
 import { type InstallSnapshot, none, type RaftConfig } from '../raft/types.ts'
 import type { Identity, MemberInfo } from '../transport/identity.ts'
 import type { TransportTls } from '../transport/security.ts'
@@ -30,13 +31,14 @@ import { readAcknowledgements, readTermHistory } from './membership/acknowledgem
 import { type Arrival, arrivalAt } from './membership/arrival.ts'
 import { Contacts } from './membership/contacts.ts'
 import { decodeDiscoveryRequest, encodeDiscovery, isDiscoveryRequest } from './membership/discovery.ts'
+import { EarlierCluster } from './membership/earlier-cluster.ts'
 import { asExclusion, Excluded } from './membership/exclusion.ts'
 import { Introductions } from './membership/introductions.ts'
 import { Join, type JoinOptions, mustSeed, mustStay } from './membership/join.ts'
 import { memberListOf } from './membership/member-list.ts'
 import { Reachability } from './membership/reachability.ts'
 import type { NodeMetadata } from './node-metadata.ts'
-import { type PeerServiceOptions, PeerServices, peerLinkOf } from './peer-services.ts'
+import { type PeerServiceOptions, PeerServices } from './peer-services.ts'
 import { removeWorkingCopies } from './recovery/working-copy.ts'
 import { catchUpBytesPerTick, tickMs, timeoutsOf } from './timing.ts'
 import { MemberView } from './view.ts'
@@ -119,7 +121,7 @@ export async function startNode(options: NodeOptions): Promise<ClusterNode> {
   try {
     const transport = await parts.listen(arrival.clusterId)
     const plan = arrival.clusterId === '' ? await parts.joinCluster(transport) : undefined
-    return await parts.begin(plan)
+    return await parts.begin(plan, await parts.checkVersion(transport, arrival.clusterId))
   } catch (error) {
     await parts.close()
     if (error === mustStay) return startNode({ ...options, wasNotAdmitted: true })
@@ -143,6 +145,7 @@ class NodeParts {
   #view: MemberView | undefined
   #member: Member | undefined
   #services: PeerServices | undefined
+  #earlierCluster: EarlierCluster | undefined
   #probes: CertificateProbes | undefined
   #timer: NodeJS.Timeout | undefined
 
@@ -193,15 +196,30 @@ class NodeParts {
     return this.#transport
   }
 
-  /** The signal also ends the exchanges, so that a silent peer does not delay the end. */
   joinCluster(transport: Transport): Promise<Plan | undefined> {
+    return this.#untilAborted(transport, () => this.join.run(transport))
+  }
+
+  /** Resolves with the newest known cluster version. @see EarlierCluster */
+  async checkVersion(transport: Transport, ownClusterId: string): Promise<number> {
+    const metadata = this.#metadata
+    const identity = this.#identity(ownClusterId || (metadata.clusterId ?? ''))
+    const earlier = new EarlierCluster({ ...this.#options, identity, transport, metadata })
+    this.#earlierCluster = earlier
+    const version = await this.#untilAborted(transport, () => earlier.check())
+    if (version < oldestServedVersion) this.#options.signal?.throwIfAborted()
+    return version
+  }
+
+  /** The signal also ends the exchanges, so that a silent peer does not delay the end. */
+  #untilAborted<Result>(transport: Transport, work: () => Promise<Result>): Promise<Result> {
     const { signal } = this.#options
     const abort = (): void => {
       this.join.stop()
       transport.endExchanges()
     }
     signal?.addEventListener('abort', abort)
-    return this.join.run(transport).finally(() => signal?.removeEventListener('abort', abort))
+    return work().finally(() => signal?.removeEventListener('abort', abort))
   }
 
   #answer(statement: Buffer, peer: MemberInfo, version: number): Uint8Array {
@@ -219,19 +237,18 @@ class NodeParts {
     })
   }
 
-  async begin(plan: Plan | undefined): Promise<ClusterNode> {
+  async begin(plan: Plan | undefined, version: number): Promise<ClusterNode> {
     const { directory, clock, clientTls, reads = 'safe' } = this.#options
     const { core, firstTicks } = timeoutsOf(this.#options.electionTimeoutMs)
     const transport = this.#transport as Transport
-    const allowsFormat2 = (): boolean => supports(this.#metadata.clusterVersion, features.valueFilesAndCompression)
-    const member = await openMember(directory, { ...this.#options.engine, allowsFormat2 })
+    const member = await openMember(directory, this.#options.engine)
     const { clusterId } = member.identity
     // Keeps the whole log until the positions of the other members are known.
     member.keepFrom(1, 1)
     this.#member = member
     this.#options.onOpen?.(member)
     await removeWorkingCopies(directory)
-    const contacts = await this.#contactsOf(member, transport, plan !== undefined)
+    const contacts = await this.#contactsOf(member, transport, plan !== undefined, version)
     this.#contacts = contacts
     const store: ClusterMember = new ClusterMember({
       member,
@@ -247,7 +264,7 @@ class NodeParts {
         for (const message of messages) transport.send(message)
       },
       sendSnapshot: (message) => services.snapshots.send(message),
-      ...peerLinkOf(transport),
+      sendPeerMessage: (to, message) => transport.sendPeerMessage(to, message),
       onClock: (id, offsetMs) => this.#options.onClock?.(this.#nameOf(id), offsetMs),
       onObstacle: (id, catchUp) => this.#options.onObstacle?.(this.#nameOf(id), catchUp),
       logBytesMax: this.#options.logBytesMax,
@@ -279,6 +296,7 @@ class NodeParts {
     this.#probeCertificates(view, transport)
     this.#introductions = this.#introductionsOf(store, contacts, transport, clusterId)
     contacts.start()
+    if (version < oldestServedVersion) this.#earlierCluster?.watch().catch((error: Error) => this.#stop(error))
     this.#timer = setInterval(() => setImmediate(() => store.tick()), tickMs)
     if (plan?.firstCampaigner === this.#id) store.campaignFirst()
     else if (plan !== undefined) store.waitForFirst(firstTicks)
@@ -298,6 +316,7 @@ class NodeParts {
     this.join.stop()
     this.#services?.close()
     this.#probes?.close()
+    this.#earlierCluster?.close()
     try {
       await (this.#store ?? this.#member)?.close()
     } finally {
@@ -332,7 +351,8 @@ class NodeParts {
   async #contactsOf(
     { identity: { clusterId }, applied }: Member,
     transport: Transport,
-    isFounder: boolean
+    isFounder: boolean,
+    heardVersion: number
   ): Promise<Contacts> {
     const contacts = new Contacts({
       ...this.#options,
@@ -340,6 +360,7 @@ class NodeParts {
       transport,
       metadata: this.#metadata,
       applied: memberListOf(applied.membership),
+      heardVersion,
       saved: isFounder ? undefined : await readAcknowledgements(this.#options.directory, clusterId),
       savedHistory: await readTermHistory(this.#options.directory, clusterId),
       incarnation: randomInt(memberIdMax),
@@ -347,9 +368,7 @@ class NodeParts {
       hasHadLeader: () => this.#store?.leadership.lastLeader !== none,
       hasLeader: () => this.#store?.leadership.leader !== none,
       onChange: () => this.#view?.changed(),
-      onExcluded: (error) => {
-        if (this.#store?.isHalted === false) this.#store.fail(error)
-      }
+      onExcluded: (error) => this.#stop(error)
     })
     await contacts.register()
     return contacts
@@ -375,6 +394,10 @@ class NodeParts {
       leader: () => store.leadership.leader,
       isArriving: () => contacts.isArriving
     })
+  }
+
+  #stop(error: Error): void {
+    if (this.#store?.isHalted === false) this.#store.fail(error)
   }
 
   #failed(error: Error): void {
@@ -413,7 +436,8 @@ class NodeParts {
       isConnected: (id) => transport.isConnected(id),
       lookupTroubleOf: (addresses) => transport.lookupTroubleOf(addresses),
       versionOf: (id) => transport.versionOf(id),
-      releaseOf: (id) => (id === this.#id ? this.#options.release : transport.releaseOf(id)),
+      releaseOf: (id) => this.#contacts?.releaseOf(id),
+      versionFaultOf: (id) => transport.versionFaultOf(id),
       catchUpOf: (id) => store.catchUps.of(id),
       shortageOf: (id) => this.#services?.room?.shortageOf(id),
       isEncrypted: (id) => this.#introductions?.isEncrypted(id),
@@ -425,8 +449,6 @@ class NodeParts {
       successors: () => store.successors(),
       transfer: (to) => store.handover.begin(to),
       sendPeerMessage: (to, message, shareBytesMax) => transport.sendPeerMessage(to, message, shareBytesMax),
-      takesLongMessages: (id) => transport.takesLongMessages(id),
-      takesMixedGroups: (id) => transport.takesMixedGroups(id),
       isTransferring: (id) => transport.isTransferring(id)
     })
   }

@@ -1,10 +1,9 @@
 // PeerServices: the work that members do for each other outside of the log, over the transport of a node: snapshots,
 // digests and drains.
-import { features, fieldsOf, supports } from '../../../lib/internal/base.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
 import type { Member } from '../../../lib/internal/member.ts'
 import { PeerCalls } from '../../base/peers/calls.ts'
 import { type ClusterView, othersOf } from '../../base/topology/view.ts'
-import type { NodeId } from '../raft/types.ts'
 import type { SnapshotContext } from '../snapshots/context.ts'
 import { defaultSnapshotBytesPerSecond, Snapshots } from '../snapshots/snapshots.ts'
 import type { Transport } from '../transport/transport.ts'
@@ -30,11 +29,6 @@ export interface PeerServicesContext extends Pick<VerifierContext, 'members' | '
   readonly view: ClusterView
 }
 
-export const peerLinkOf = (transport: Transport) => ({
-  sendPeerMessage: (to: NodeId, message: Buffer): boolean => transport.sendPeerMessage(to, message),
-  isOutdated: (id: NodeId): boolean => !supports(transport.versionOf(id), features.peerServices)
-})
-
 export class PeerServices {
   readonly snapshots: Snapshots
   readonly snapshotCounts = { sentBytes: 0, receivedBytes: 0 }
@@ -46,12 +40,11 @@ export class PeerServices {
 
   constructor({ member, store, transport, view, members, newId }: PeerServicesContext, options: PeerServiceOptions) {
     const { directory, clock, snapshotBytesPerSecond = defaultSnapshotBytesPerSecond, onSnapshot = () => {} } = options
-    const { sendPeerMessage, isOutdated } = peerLinkOf(transport)
     const calls = new PeerCalls({
       ownId: member.identity.memberId,
       newId,
       dispatcher: store.peerDispatcher,
-      send: sendPeerMessage,
+      send: (to, message) => transport.sendPeerMessage(to, message),
       isConnected: (id) => transport.isConnected(id),
       after: (ms, call) => clock.after(ms, call)
     })
@@ -66,20 +59,17 @@ export class PeerServices {
       store,
       calls,
       clock,
-      isOutdated,
-      versionOf: (id) => transport.versionOf(id),
       bytesPerSecond: snapshotBytesPerSecond,
       counts: this.snapshotCounts,
       send: (message, bytes) => transport.sendSnapshot(message, bytes),
       onEvent: onSnapshot
     })
     store.peerDispatcher.on('tables', fieldsOf, (from, request) => this.snapshots.sendTables(from, request))
-    this.drains = new Drains({ view, store, calls, clock, isOutdated, incarnation: newId() })
+    this.drains = new Drains({ view, store, calls, clock, incarnation: newId() })
     this.verifier = new Verifier({
       member,
       calls,
       members,
-      isOutdated,
       newId,
       nowMs: () => clock.monotonicMs(),
       commitMarker: (key) => store.records.del(key),
@@ -90,7 +80,7 @@ export class PeerServices {
   /** @see TableRepairContext */
   hasIntactVoter(): Promise<boolean> {
     const voters = othersOf(this.#view).filter(({ role }) => role !== 'learner')
-    return Promise.any(voters.map((voter) => checkUpToDate(this.#calls, voter))).then(
+    return Promise.any(voters.map((voter) => checkUpToDate(this.#calls, voter.id))).then(
       () => true,
       () => false
     )

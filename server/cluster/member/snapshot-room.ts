@@ -7,7 +7,7 @@
 //    the member's replacement by a learner (membership/join.ts), which takes a majority without this member.
 // 2. Until then the member can continue under its id. It does so if it is not admitted soon.
 // 3. A member that needs a snapshot is never up to date, so members that lack room together do not take away a majority.
-import { type Clock, type Fields, features, isCount, noop, supports } from '../../../lib/internal/base.ts'
+import { type Clock, type Fields, isCount, noop } from '../../../lib/internal/base.ts'
 import type { Member } from '../../../lib/internal/member.ts'
 import type { PeerCalls } from '../../base/peers/calls.ts'
 import { type Shortage, shortageStates } from '../../base/topology/shortage.ts'
@@ -17,7 +17,6 @@ import { type Fit, logBytesFor } from '../snapshots/context.ts'
 import type { ClusterMember } from './member.ts'
 import { Excluded } from './membership/exclusion.ts'
 import { deleteExpendable, reclaimableAt } from './membership/former-files.ts'
-import { notFinalized } from './membership/rules.ts'
 import type { NodeMetadata } from './node-metadata.ts'
 
 export interface SnapshotRoomContext {
@@ -48,10 +47,7 @@ const fileOverhead = 1 + 1 / 128
 const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`
 
 /** Rejects unless the other member is up to date and has no damaged table. */
-export function checkUpToDate(calls: PeerCalls, { id, version }: ClusterView['members'][number]): Promise<unknown> {
-  // The earlier call also fails on a full disk, which still has room for a change of the members.
-  return calls.call(Number(id), supports(version, features.progressReports) ? 'up-to-date' : 'healthy-run')
-}
+export const checkUpToDate = (calls: PeerCalls, id: string): Promise<unknown> => calls.call(Number(id), 'up-to-date')
 
 export class SnapshotRoom {
   readonly #context: SnapshotRoomContext
@@ -143,10 +139,8 @@ export class SnapshotRoom {
     if (this.#isClosed) return
     // A new leader may still have the missing entries in its log.
     if (member.damage === undefined && member.log.lastIndex !== this.#own?.lastIndex) this.#own = undefined
-    for (const { id, version } of othersOf(view)) {
-      if (supports(version, features.progressReports))
-        calls.call(Number(id), 'snapshot.shortage', { ...this.#own?.shortage }).catch(noop)
-    }
+    for (const { id } of othersOf(view))
+      calls.call(Number(id), 'snapshot.shortage', { ...this.#own?.shortage }).catch(noop)
     if (this.#own !== undefined) this.#cancelReport = clock.after(reportMs, () => this.#report())
   }
 
@@ -169,10 +163,9 @@ export class SnapshotRoom {
   }
 
   async #obstacleToReturn(): Promise<string | undefined> {
-    const { member, view, metadata, calls } = this.#context
+    const { member, view, calls } = this.#context
     if (member.isUnreadable)
       return 'Its disk fails to read a table, so it keeps all of them until it has verified others.'
-    if (!supports(metadata.clusterVersion, features.memberChanges)) return notFinalized
     if (ownOf(view).standing === 'leaving') return 'It is being removed.'
     // The roles that this member has applied are old. A learner that is up to date has been promoted, or soon will be.
     const others = othersOf(view).filter(({ standing }) => standing !== 'replica' && standing !== 'leaving')
@@ -181,7 +174,7 @@ export class SnapshotRoom {
     const hasMajority = (): boolean => 2 * current.size > voters().length
     await new Promise<void>((resolve) => {
       const answers = others.map(async (other) => {
-        await checkUpToDate(calls, other)
+        await checkUpToDate(calls, other.id)
         current.add(other.id)
         if (hasMajority()) resolve()
       })

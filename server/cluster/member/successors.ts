@@ -5,7 +5,7 @@ import type { NodeId, ProgressStatus, Status } from '../raft/types.ts'
 /** What the leader knows of its peers, besides their progress. */
 export interface PeerReports {
   isConnected(id: NodeId): boolean
-  /** False if the member is known to be full, damaged or drained. A member of an old release may not report that. */
+  /** False if the member is known to be full, damaged or drained. */
   mayLead(id: NodeId): boolean
   /** @see RoundTrips.isFarther */
   isFarther(id: NodeId, other: NodeId): boolean

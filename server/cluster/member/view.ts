@@ -35,6 +35,7 @@ export interface MemberViewContext {
   readonly memberList?: () => MemberList
   readonly versionOf?: (id: NodeId) => number | undefined
   readonly releaseOf?: (id: NodeId) => string | undefined
+  readonly versionFaultOf?: (id: NodeId) => string | undefined
   readonly isEncrypted?: (id: NodeId) => boolean | undefined
   readonly states?: MemberStates
   readonly catchUpOf?: (id: NodeId) => CatchUp | undefined
@@ -52,10 +53,8 @@ export interface MemberViewContext {
   /** @see rankSuccessors */
   readonly successors: () => readonly { readonly id: NodeId }[]
   readonly transfer: (to: NodeId) => void
-  /** These four are those of `PeerMessages`. */
+  /** These two are those of `PeerMessages`. */
   readonly sendPeerMessage: (to: NodeId, message: Uint8Array, shareBytesMax?: number) => boolean
-  readonly takesLongMessages?: (id: NodeId) => boolean
-  readonly takesMixedGroups?: (id: NodeId) => boolean
   readonly isTransferring?: (id: NodeId) => boolean
 }
 
@@ -177,6 +176,7 @@ export class MemberView implements ClusterView {
     return others.map(({ id, addresses }) => ({
       id: String(id),
       isConnected: this.#context.isConnected(id),
+      versionFault: this.#context.versionFaultOf?.(id),
       lookup: this.#context.lookupTroubleOf?.(addresses.peer),
       matchIndex: progress.find((one) => one.id === id)?.match
     }))
@@ -203,8 +203,6 @@ export class MemberView implements ClusterView {
 
   readonly peerMessages: PeerMessages = {
     send: (to, message, shareBytesMax) => this.#context.sendPeerMessage(Number(to), message, shareBytesMax),
-    takesLongMessages: (id) => this.#context.takesLongMessages?.(Number(id)) ?? true,
-    takesMixedGroups: (id) => this.#context.takesMixedGroups?.(Number(id)) ?? true,
     isTransferring: (id) => this.#context.isTransferring?.(Number(id)) ?? false,
     on: (kind, parse, handle) => this.#dispatcher.on(kind, parse, handle)
   }

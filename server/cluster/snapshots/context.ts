@@ -65,10 +65,6 @@ export interface SnapshotContext {
    * room for the next offer.
    */
   readonly room?: { consider(fit: Fit): Promise<string | undefined> } | undefined
-  /** Whether a peer runs a version of varve that can neither resume a snapshot nor send one for the leader. */
-  readonly isOutdated: (id: NodeId) => boolean
-  /** The cluster version of a peer. Left out: all have the newest. */
-  readonly versionOf?: (id: NodeId) => number | undefined
   /** Reports the snapshots that this member receives, and those that it sends too slowly to end. */
   readonly onEvent: (event: SnapshotEvent) => void
 }

@@ -42,15 +42,15 @@ export class Outgoing {
   }
 
   /** Whether all tables are still kept that a receiver with these bytes lacks. */
-  canComplete(offsets: readonly number[] = []): boolean {
+  canComplete(offsets: readonly number[]): boolean {
     const isKept = (table: TableFile): boolean => this.#kept.has(stagedFileName(table))
     return !this.hasGivenWay && missingTables(this.version, offsets).every(isKept)
   }
 
-  async *bytes(preamble: Preamble | undefined): AsyncGenerator<Uint8Array, void> {
-    const missing = new Set(missingTables(this.version, preamble?.offsets ?? []))
+  async *bytes(preamble: Preamble): AsyncGenerator<Uint8Array, void> {
+    const missing = new Set(missingTables(this.version, preamble.offsets))
     for (const [name, table] of this.#kept) if (!missing.has(table)) this.noteStored(name)
-    const tables = preamble?.hasAnyOrder === true ? byUrgency(this.#pin, [...missing]) : missing
+    const tables = byUrgency(this.#pin, [...missing])
     try {
       for await (const chunk of snapshotBytes(this.#member, this.version, preamble, tables)) {
         this.attempts?.noteCopied(chunk.length)

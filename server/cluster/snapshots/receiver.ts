@@ -92,6 +92,7 @@ export class Receiver {
     const offsets = await this.#staging.prepare(offer)
     if (isCount(index)) await this.#spool.dropUpTo(index)
     await this.#checkRoom(offer, sumOf(offsets))
+    // Without `takesAnyOrder`, a sender of 0.8.0 leaves out the positions of the tables.
     return { offsets, takesAnyOrder: true }
   }
 
@@ -107,8 +108,7 @@ export class Receiver {
 
   async #stage(source: NodeId, bytes: Chunks): Promise<{ incoming: IncomingSnapshot; leader: NodeId }> {
     const { version, preamble } = await readHead(bytes)
-    if (preamble === undefined) await this.#staging.prepare(new Map())
-    const { leader, offsets } = preamble ?? { leader: source, offsets: [] }
+    const { leader, offsets } = preamble
     this.#source = source
     const sizes = { bytes: sumOf(offerOf(version).values()), heldBytes: sumOf(offsets) }
     this.#context.onEvent({ kind: 'receiving', source, ...sizes })
@@ -120,9 +120,8 @@ export class Receiver {
     store.catchUps.noteSnapshot({ source, index, bytes: sizes.bytes, receivedBytes: sizes.heldBytes })
     // If this call is lost, the sender only keeps the table for longer.
     const report = (name: string): void => void calls.call(source, 'snapshot.stored', { name }).catch(noop)
-    const onStored = preamble?.hasAnyOrder === true ? report : undefined
     try {
-      return { incoming: await this.#staging.receive(version, offsets, bytes, onStored), leader }
+      return { incoming: await this.#staging.receive(version, offsets, bytes, report), leader }
     } catch (error) {
       // The log needs the space more urgently.
       if (['VARVE_DISK_FULL', 'ENOSPC'].includes((error as NodeJS.ErrnoException).code ?? '')) {

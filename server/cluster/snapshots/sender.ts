@@ -139,7 +139,7 @@ export class Sender {
     this.#running.set(to, held)
     try {
       const preamble = await this.#offer(order, held)
-      const canComplete = held.canComplete(preamble?.offsets)
+      const canComplete = held.canComplete(preamble.offsets)
       if (canComplete) await this.#transfer(order, held, preamble)
       held.release()
       return canComplete
@@ -151,16 +151,14 @@ export class Sender {
     }
   }
 
-  async #offer({ to, leader }: Order, { version }: Outgoing): Promise<Preamble | undefined> {
-    const { member, calls, isOutdated } = this.#context
-    if (leader === member.identity.memberId && isOutdated(to)) return undefined
+  async #offer({ to, leader }: Order, { version }: Outgoing): Promise<Preamble> {
     const offer = { tables: [...offerOf(version)], index: version.flushed.index }
-    const { offsets, takesAnyOrder } = await calls.call(to, 'snapshot.offer', offer)
-    return { leader, offsets: offsetsOf(offsets), hasAnyOrder: takesAnyOrder === true }
+    const { offsets } = await this.#context.calls.call(to, 'snapshot.offer', offer)
+    return { leader, offsets: offsetsOf(offsets) }
   }
 
   // The receiver has no other way to catch up, so a snapshot that is too slow is reported, and goes on.
-  #countAttempt(to: NodeId, held: Outgoing, offsets: readonly number[] = []): CopyAttempts {
+  #countAttempt(to: NodeId, held: Outgoing, offsets: readonly number[]): CopyAttempts {
     const { clock, onEvent } = this.#context
     const nowMs = clock.monotonicMs()
     const before = this.#givenWay.get(to)
@@ -179,9 +177,9 @@ export class Sender {
     }
   }
 
-  async #transfer({ to, term }: Order, held: Outgoing, preamble: Preamble | undefined): Promise<void> {
+  async #transfer({ to, term }: Order, held: Outgoing, preamble: Preamble): Promise<void> {
     const { member, clock, send } = this.#context
-    held.attempts ??= this.#countAttempt(to, held, preamble?.offsets)
+    held.attempts ??= this.#countAttempt(to, held, preamble.offsets)
     const { flushed } = held.version
     const { membership } = flushed.membership as { readonly membership: Membership }
     const snapshot = { index: flushed.index, term: flushed.term, membership, ref: undefined }

@@ -1,7 +1,7 @@
 // Sources: the leader's choice of the member that sends a snapshot. Each member writes tables of its own, so a transfer
 // can only be continued by a member that has the tables of the receiver. The members are asked for these, and so the
 // choice is the same after any restart or election.
-import { type Fields, features, fieldsOf, isCount, supports } from '../../../lib/internal/base.ts'
+import { type Fields, fieldsOf, isCount } from '../../../lib/internal/base.ts'
 import { countOf } from '../../base/peers/calls.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { SnapshotContext } from './context.ts'
@@ -32,9 +32,8 @@ export class Sources {
 
   /** Returns the source and its order. Rejects if the receiver is not ready, or if it is better to wait. */
   async choose(asked: Order): Promise<{ readonly source: NodeId; readonly order: Order }> {
-    const { calls, isOutdated, store } = this.#context
-    const { to, leader, resumedIndex } = asked
-    if (isOutdated(to)) return { source: leader, order: asked }
+    const { calls, store } = this.#context
+    const { to, resumedIndex } = asked
     // That answer arrives before the one to the call.
     store.time.ask(to)
     const holdings = await calls.call(to, 'snapshot.source').catch((error: unknown) => {
@@ -50,12 +49,11 @@ export class Sources {
   }
 
   async #sourceFor(order: Order, holdings: Fields): Promise<NodeId> {
-    const { store, clock, isOutdated } = this.#context
+    const { store, clock } = this.#context
     const { to, leader, index } = order
     const attempts = this.#attemptsAt(to, holdings)
     const candidates = store.raftStatus.progress.filter(
-      ({ id, state }) =>
-        id !== to && state !== 'snapshot' && (id === leader || !(isOutdated(id) || attempts.failed.has(id)))
+      ({ id, state }) => id !== to && state !== 'snapshot' && (id === leader || !attempts.failed.has(id))
     )
     const shares = await Promise.all(candidates.map(({ id }) => this.#shareOf(id, order, holdings)))
     const best = Math.max(0, ...shares.map((bytes) => bytes ?? 0))
@@ -95,15 +93,9 @@ export class Sources {
     return attempts
   }
 
-  /**
-   * The bytes that a member need not send; undefined if it does not tell. Members of varve 0.5.0 name no tables, and as
-   * receivers only their last source.
-   */
+  /** The bytes that a member need not send; undefined if it does not tell. */
   async #shareOf(id: NodeId, { to, resumedIndex }: Order, { source, tables }: Fields): Promise<number | undefined> {
-    if (!Array.isArray(tables)) return Number(id === source)
-    if (tables.length === 0) return 0
-    if (!supports(this.#context.versionOf?.(id), features.progressReports))
-      return id === source ? Number.MAX_SAFE_INTEGER : 0
+    if (!Array.isArray(tables) || tables.length === 0) return 0
     try {
       const { bytes } = await this.#context.calls.call(id, 'snapshot.share', { to, resumedIndex, tables })
       return countOf(bytes)

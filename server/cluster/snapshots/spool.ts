@@ -9,7 +9,7 @@
 // 3. If anything fails, the files are removed, and a newer snapshot follows if the log does not suffice.
 import { dirname, join } from 'node:path'
 import native from '#native'
-import { type Fields, features, sleep, supports } from '../../../lib/internal/base.ts'
+import { type Fields, sleep } from '../../../lib/internal/base.ts'
 import { entriesOf } from '../../../lib/internal/member.ts'
 import { countOf } from '../../base/peers/calls.ts'
 import { type LogIndex, none } from '../raft/types.ts'
@@ -145,9 +145,8 @@ export class Spool {
 
   /** Returns whether the leader has further entries. */
   async #fetch(run: object, first: LogIndex, missingBytes: number): Promise<boolean> {
-    const { member, store, calls, counts, versionOf } = this.#context
+    const { member, store, calls, counts } = this.#context
     const { leader } = store.raftStatus
-    if (!supports(versionOf?.(leader), features.progressReports)) return false
     const { records, last, term, termBefore } = await calls.call(leader, 'snapshot.entries', { first })
     if (!(records instanceof Buffer)) return false
     counts.receivedBytes += records.length

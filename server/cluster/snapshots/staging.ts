@@ -94,16 +94,15 @@ export class Staging {
     version: Version,
     offsets: readonly number[],
     bytes: Chunks,
-    onStored?: (name: string) => void
+    onStored: (name: string) => void
   ): Promise<IncomingSnapshot> {
     const pathOf = (table: TableFile): string => join(this.#path, stagedFileName(table))
     const tables = version.levels.flatMap((files, level) =>
       files.map((table) => ({ level, table, path: pathOf(table) }))
     )
-    for await (const [table, offset] of arrivingTables(version, offsets, bytes, onStored !== undefined)) {
+    for await (const [table, offset] of arrivingTables(version, offsets, bytes)) {
       await this.#complete(pathOf(table), offset, table.fileBytes, bytes)
       await this.#verify(pathOf(table), table)
-      if (onStored === undefined) continue
       await this.#member.syncDirectory(this.#path)
       onStored(stagedFileName(table))
     }

@@ -1,11 +1,10 @@
 // The bytes of a snapshot: a version of a member's database, followed by the files of its tables.
 //
-//   snapshot := [0 uint32 · length uint32 LE · preamble as JSON] · length uint32 LE · version · tables
+//   snapshot := 0 uint32 · length uint32 LE · preamble as JSON · length uint32 LE · version · tables
 //
 // The version is encoded as in a manifest. The tables that the receiver lacks follow, each from the offset that the
-// preamble gives. With `hasAnyOrder`, each begins with its position in the version as uint32 LE. Otherwise they have the
-// order of the version, level by level, which is all that members up to varve 0.6.0 know. The tables are plain, also
-// between encrypted members. Members with varve 0.1.0 neither send nor accept a preamble.
+// preamble gives. Each begins with its position in the version as uint32 LE, so the sender chooses their order. The
+// tables are plain, also between encrypted members.
 
 import { fieldsOf } from '../../../lib/internal/base.ts'
 import {
@@ -24,8 +23,6 @@ export interface Preamble {
   readonly leader: NodeId
   /** For each table, the number of bytes that the receiver already has. */
   readonly offsets: readonly number[]
-  /** The sender chooses the order of the tables, and accepts `snapshot.stored`. The receiver must have offered that. */
-  readonly hasAnyOrder?: boolean
 }
 
 const chunkBytes = 256 << 10
@@ -43,20 +40,19 @@ const positionsIn = ({ levels }: Version): Map<TableFile, number> =>
 export async function* snapshotBytes(
   member: Member,
   version: Version,
-  preamble?: Preamble,
-  tables: Iterable<TableFile> | AsyncIterable<TableFile> = missingTables(version, preamble?.offsets ?? [])
+  preamble: Preamble,
+  tables: Iterable<TableFile> | AsyncIterable<TableFile> = missingTables(version, preamble.offsets)
 ): AsyncGenerator<Uint8Array, void> {
-  if (preamble !== undefined) {
-    yield uint32(0)
-    yield* withLength(Buffer.from(JSON.stringify(preamble)))
-  }
+  yield uint32(0)
+  // Without `hasAnyOrder`, a receiver of 0.8.0 does not expect the positions.
+  yield* withLength(Buffer.from(JSON.stringify({ ...preamble, hasAnyOrder: true })))
   yield* withLength(await encodeVersion(version))
   const positions = positionsIn(version)
-  let left = missingTables(version, preamble?.offsets ?? []).length
+  let left = missingTables(version, preamble.offsets).length
   for await (const table of tables) {
     const at = positions.get(table) as number
-    if (preamble?.hasAnyOrder === true) yield uint32(at)
-    yield* tableBytes(member, table, preamble?.offsets[at] ?? 0)
+    yield uint32(at)
+    yield* tableBytes(member, table, preamble.offsets[at] ?? 0)
     left--
   }
   if (left > 0) throw new Error('The snapshot lacks a table.')
@@ -66,13 +62,12 @@ export async function* snapshotBytes(
 export async function* arrivingTables(
   version: Version,
   offsets: readonly number[],
-  bytes: Chunks,
-  hasAnyOrder: boolean
+  bytes: Chunks
 ): AsyncGenerator<[TableFile, number], void> {
   const positions = positionsIn(version)
   const left = new Map(missingTables(version, offsets).map((table) => [positions.get(table) as number, table]))
-  for (const next of [...left.keys()]) {
-    const at = hasAnyOrder ? (await bytes.take(lengthBytes)).readUInt32LE() : next
+  while (left.size > 0) {
+    const at = (await bytes.take(lengthBytes)).readUInt32LE()
     const table = left.get(at)
     if (table === undefined) throw badBytes('a snapshot has an unexpected table')
     left.delete(at)
@@ -107,11 +102,10 @@ function* withLength(bytes: Buffer): Generator<Uint8Array, void> {
 }
 
 /** Reads everything before the tables. */
-export async function readHead(bytes: Chunks): Promise<{ readonly version: Version; readonly preamble?: Preamble }> {
-  const first = await readPart(bytes)
-  if (first.length > 0) return { version: await decodeVersion(first) }
-  const { leader, offsets, hasAnyOrder } = fieldsOf(JSON.parse((await readPart(bytes)).toString()))
-  const preamble = { leader: countOf(leader), offsets: offsetsOf(offsets), hasAnyOrder: hasAnyOrder === true }
+export async function readHead(bytes: Chunks): Promise<{ readonly version: Version; readonly preamble: Preamble }> {
+  if ((await readPart(bytes)).length > 0) throw badBytes('a snapshot has no preamble')
+  const { leader, offsets } = fieldsOf(JSON.parse((await readPart(bytes)).toString()))
+  const preamble = { leader: countOf(leader), offsets: offsetsOf(offsets) }
   return { preamble, version: await decodeVersion(await readPart(bytes)) }
 }
 

@@ -10,7 +10,7 @@ import { addressText } from './address.ts'
 import { ByteReader } from './bytes.ts'
 import { type Channel, isForMembers } from './channels.ts'
 import { Connection, type EndCause } from './connection.ts'
-import { badBytes, faultOf, TransportFault } from './fault.ts'
+import { badBytes, faultOf, outdatedFault, TransportFault } from './fault.ts'
 import { frameKinds } from './frames.ts'
 import { checkWelcome, type DialTarget, helloFrame, readRefusal, readWelcome, type Welcome } from './handshake.ts'
 import { tlsFault } from './tls-failures.ts'
@@ -135,7 +135,9 @@ function takeAnswer(
     channel === 'shard' ? [name, address.host] : certificateNames(wiring.directory(), name, [addressText(address)])
   const fault = wiring.security.certificateFault(socket, names)
   if (fault !== undefined) throw tlsFault(`node "${name}" could not be authenticated: ${fault}`)
-  // Neither a copy nor an older member that was offline during a forced upgrade may receive records.
+  const outdated = wiring.versionFault(welcome, channel)
+  if (outdated !== undefined) throw outdatedFault(welcome.identity, outdated)
+  // A copy must not receive records.
   const objection = isForMembers(channel) ? wiring.objectionTo(welcome) : undefined
   if (objection !== undefined) throw new TransportFault('REFUSED', objection)
   return welcome

@@ -20,22 +20,20 @@ export type OnStatement = (statement: Buffer, peer: MemberInfo, version: number)
 export interface Answer {
   readonly statement: Buffer
   readonly peer: Identity
+  /** The highest cluster version that both nodes support. */
+  readonly version: number
   readonly introduction?: string | undefined
 }
 
 const statementBytesMax = 2 ** 20
 
-/**
- * Sends a statement and resolves with the answer. A node that does not support the cluster version `versionMin` is sent
- * nothing, and its answer is empty. Rejects with a TransportFault, which the reason of `ending` has to be too.
- */
+/** Sends a statement and resolves with the answer. Rejects with a TransportFault, which the reason of `ending` has to be too. */
 export function exchange(
   wiring: Wiring,
   address: Address,
   name: string | undefined,
   statement: Uint8Array,
-  ending: AbortSignal,
-  versionMin = 1
+  ending: AbortSignal
 ): Promise<Answer> {
   let abort = () => {}
   return new Promise<Answer>((resolve, reject) => {
@@ -52,17 +50,12 @@ export function exchange(
       onEnd: (_, fault) => end(fault),
       onReady: (connection, { identity, features, introduction }) => {
         hangUp = () => connection.end('own', ending.reason)
-        if (versionIn({ features }) < versionMin) {
-          resolve({ statement: Buffer.alloc(0), peer: identity })
-          connection.closeAfterFlush()
-          return
-        }
         cancelDeadline = wiring.clock.after(wiring.limits.handshakeMs, () =>
           connection.end('own', new TransportFault('SILENT', `Node "${identity.name}" did not answer in time.`))
         )
         connection.become(statementBytesMax, (kind, payload) => {
           if (kind !== frameKinds.statement) throw badBytes(`a statement was answered with a frame of kind ${kind}`)
-          resolve({ statement: payload, peer: identity, introduction })
+          resolve({ statement: payload, peer: identity, version: versionIn({ features }), introduction })
           connection.closeAfterFlush()
         })
         connection.write(encodeFrame(frameKinds.statement, (writer) => writer.raw(statement)).parts)

@@ -1,10 +1,12 @@
 // TransportFault is the error class of the connections between members. Its code names the kind of error, its message
 // is a sentence for the log.
 import { messageOf } from '../../../lib/internal/base.ts'
+import type { Identity } from './identity.ts'
 
 const transportFaultCodes = {
   BYTES: 'The received bytes violate the protocol, so the connection is closed.',
   REFUSED: 'The other node refuses the connection and gives the reason.',
+  OUTDATED: 'The other node runs a release that this one refuses.',
   STARTING: 'The other node is still starting, and does not accept the connections of members yet.',
   IDENTITY: 'A different node than the dialled one answered.',
   INSECURE: 'The address can be reached by other machines, and the connection would not be encrypted.',
@@ -19,6 +21,8 @@ export type TransportFaultCode = keyof typeof transportFaultCodes
 
 export class TransportFault extends Error {
   readonly code: TransportFaultCode
+  /** With the code OUTDATED: the refused node. */
+  outdated: Identity | undefined
 
   constructor(code: TransportFaultCode, message: string, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause })
@@ -28,6 +32,9 @@ export class TransportFault extends Error {
 }
 
 export const badBytes = (what: string): TransportFault => new TransportFault('BYTES', what)
+
+export const outdatedFault = (outdated: Identity, sentence: string): TransportFault =>
+  Object.assign(new TransportFault('OUTDATED', sentence), { outdated })
 
 /** Converts any thrown value into a TransportFault. */
 export function faultOf(error: unknown, code: TransportFaultCode = 'LOST'): TransportFault {

@@ -35,11 +35,10 @@ export interface Versions {
 const versionFeatures = Array.from({ length: newestClusterVersion - 1 }, (_, index) => 2 ** (index + 1) - 1)
 
 /**
- * The node answers forwarded requests above 64 MiB, and reads packed ones (server/cluster/forwarding/messages.ts). The
- * lower bits are left to cluster versions.
+ * Two bits that every accepted node has, and that 0.8.0 still reads: for forwarded requests above 64 MiB, and for
+ * forwarded mixed groups. The lower bits are left to cluster versions.
  */
 const longMessages = 2 ** 16
-/** The node executes forwarded mixed groups (server/core/execute/mixed-groups.ts). */
 const mixedGroups = 2 ** 17
 
 export const ownVersions: Versions = {
@@ -48,8 +47,8 @@ export const ownVersions: Versions = {
   features: Math.max(...versionFeatures) + longMessages + mixedGroups
 }
 
-export const hasLongMessages = (features: number): boolean => commonBits(features, longMessages) !== 0
-export const hasMixedGroups = (features: number): boolean => commonBits(features, mixedGroups) !== 0
+/** Whether a node runs 0.6.0 or earlier. The handshakes of 0.7.0 and 0.8.0 are the same. */
+export const isTooOld = ({ features }: Pick<Agreement, 'features'>): boolean => commonBits(features, mixedGroups) === 0
 
 /** The highest cluster version that both sides of a handshake support. */
 export const versionIn = ({ features }: Pick<Agreement, 'features'>): number =>

@@ -21,7 +21,7 @@ import { encodeFrame, type Frame, frameKinds, frameOverheadBytes } from './frame
 import type { Welcome } from './handshake.ts'
 import type { MemberInfo } from './identity.ts'
 import { QueueShare } from './queue-share.ts'
-import type { Wiring } from './wiring.ts'
+import type { Notice, Wiring } from './wiring.ts'
 
 export interface LinkEvents {
   onReady(link: Link, welcome: Welcome): void
@@ -54,7 +54,7 @@ export class Link {
   #failures = 0
   #attempts = 0
   #dialledMs = 0
-  #fault: string | undefined
+  #fault: TransportFault | undefined
   readonly #shares = new Map<ShareKind, QueueShare>()
   /** The bytes that were queued since the start. */
   #position = 0
@@ -92,8 +92,13 @@ export class Link {
       dropped: this.#dropped,
       overflowed: this.#overflowed,
       waitingBytes: this.waitingBytes,
-      fault: this.#fault
+      fault: this.#fault?.message
     }
+  }
+
+  /** Set if the last attempt has reached the peer, and refused its release. */
+  get versionFault(): string | undefined {
+    return this.#fault?.code === 'OUTDATED' ? this.#fault.message : undefined
   }
 
   get waitingBytes(): number {
@@ -260,17 +265,17 @@ export class Link {
   #fail(fault: TransportFault): void {
     this.#failures++
     // A repeated failure for the same reason is reported only once.
-    if (this.#fault !== fault.message && this.#state !== 'ready') {
-      this.#notify(fault.code === 'REFUSED' ? 'refused' : 'failed', fault)
+    if (this.#fault?.message !== fault.message && this.#state !== 'ready') {
+      this.#notify(fault.code === 'OUTDATED' ? 'refusing' : fault.code === 'REFUSED' ? 'refused' : 'failed', fault)
     }
-    this.#fault = fault.message
+    this.#fault = fault
     this.#state = 'waiting'
     const { clock, limits, random } = this.#wiring
     const backoff = { firstMs: limits.backoffMsMin, mostMs: limits.backoffMsMax, jitter: 0.5 }
     this.#cancel = clock.after(backoffMs(this.#failures, backoff, random()), () => this.#dial())
   }
 
-  #notify(kind: 'ended' | 'refused' | 'failed', fault: TransportFault): void {
+  #notify(kind: Notice['kind'], fault: TransportFault): void {
     this.#wiring.onNotice({ peer: this.#peer.name, channel: this.channel, kind, fault })
   }
 }

@@ -17,9 +17,10 @@
 
 import { setMaxListeners } from 'node:events'
 import type { LookupFunction } from 'node:net'
-import { type Clock, features, supports } from '../../../lib/internal/base.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import { type LookupTrouble, lookUpHere, Resolver, systemResolver } from '../../../lib/internal/names.ts'
 import type { Address } from '../../base/net/connection.ts'
+import { oldestServedVersion } from '../../base/topology/served-version.ts'
 import { invariant } from '../raft/invariant.ts'
 import type { InstallSnapshot, NodeId, PeerMessage as RaftMessage } from '../raft/types.ts'
 import { type Accepted, Acceptor } from './acceptor.ts'
@@ -28,15 +29,7 @@ import { channelOf, isForMembers, peerMessageChannel, type SteadyChannel, steady
 import type { EndCause } from './connection.ts'
 import { type Answer, answer, exchange, type OnStatement } from './exchange.ts'
 import { TransportFault } from './fault.ts'
-import {
-  type HandshakeRefusal,
-  type Hello,
-  hasLongMessages,
-  hasMixedGroups,
-  ownVersions,
-  type Versions,
-  type Welcome
-} from './handshake.ts'
+import { type HandshakeRefusal, type Hello, ownVersions, type Versions, type Welcome } from './handshake.ts'
 import type { Directory, ExpectedPeer, Identity, MemberInfo } from './identity.ts'
 import { Inbound } from './inbound.ts'
 import { defaultTransportLimits, type TransportLimits } from './limits.ts'
@@ -149,8 +142,8 @@ export class Transport {
       identity: () => this.#identity,
       directory: () => this.#directory,
       introductionFor: (recipient) => options.introductionFor?.(recipient),
-      objectionTo: (handshake) =>
-        this.#handshakes.versionFault(handshake) ?? options.objectionTo?.(handshake.identity, handshake.introduction)
+      versionFault: (welcome, channel) => this.#handshakes.versionFault(welcome, channel),
+      objectionTo: ({ identity, introduction }) => options.objectionTo?.(identity, introduction)
     }
     this.#inbound = new Inbound(this.#wiring, options.onMessage, (peer, message) =>
       options.onPeerMessage?.(peer, message)
@@ -193,7 +186,7 @@ export class Transport {
    * Sets this node's identity and the members of the cluster. New members are dialled, and connections to removed
    * members are closed. Members that do not support the cluster's `version` are refused.
    */
-  become(identity: Identity, members: readonly MemberInfo[], version = 1): void {
+  become(identity: Identity, members: readonly MemberInfo[], version = oldestServedVersion): void {
     if (this.#isClosed) return
     this.#identity = identity
     this.#directory = { ...this.#directory, members }
@@ -252,9 +245,9 @@ export class Transport {
   }
 
   /** Sends a statement to the node at this address, which need not be a member. See exchange.ts. */
-  exchange(address: Address, name: string | undefined, statement: Uint8Array, versionMin?: number): Promise<Answer> {
+  exchange(address: Address, name: string | undefined, statement: Uint8Array): Promise<Answer> {
     setMaxListeners(0, this.#exchanging.signal)
-    return exchange(this.#wiring, address, name, statement, this.#exchanging.signal, versionMin)
+    return exchange(this.#wiring, address, name, statement, this.#exchanging.signal)
   }
 
   /** Rejects the running exchanges, and all later ones. */
@@ -270,6 +263,11 @@ export class Transport {
   /** The release that a member told in its last handshake; undefined before the first one, and up to 0.8.0. */
   releaseOf(id: NodeId): string | undefined {
     return this.#handshakes.releaseOf(id)
+  }
+
+  /** Set while a member runs a release that this node refuses. */
+  versionFaultOf(id: NodeId): string | undefined {
+    return this.#links.get(id)?.control.versionFault
   }
 
   /** The handshake of this node's connection to a member; undefined while there is none. */
@@ -298,17 +296,6 @@ export class Transport {
   /** The bytes that have arrived on the present connection for the entries of a member. */
   receivedBytes(id: NodeId): number {
     return this.#inbound.receivedBytes(id, 'log')
-  }
-
-  /** Whether the member stated that feature (handshake.ts) when this node last dialled it. */
-  takesLongMessages(id: NodeId): boolean {
-    return hasLongMessages(this.#handshakes.welcomeOf(id)?.features ?? 0)
-  }
-
-  /** Before the first handshake it is true. No message can be sent until then. */
-  takesMixedGroups(id: NodeId): boolean {
-    const welcome = this.#handshakes.welcomeOf(id)
-    return welcome === undefined || hasMixedGroups(welcome.features)
   }
 
   status(): ReadonlyMap<NodeId, PeerStatus> {
@@ -381,8 +368,7 @@ export class Transport {
     } else {
       this.#inbound.take(accepted, channel)
       this.#handshakes.accepted(accepted)
-      // Nodes of version 1 state the IP address on which they listen, not the configured host.
-      if (supports(accepted.version, features.memberChanges)) this.#events.onAddresses?.(peer)
+      this.#events.onAddresses?.(peer)
       // A peer that dials this node can be dialled too.
       const links = this.#links.get(peer.id)
       if (links !== undefined) for (const steady of steadyChannels) links[steady].wake()

@@ -4,6 +4,7 @@ import type { Clock } from '../../../lib/internal/base.ts'
 import type { Resolver } from '../../../lib/internal/names.ts'
 import type { NodeId } from '../raft/types.ts'
 import { hostsOf } from './address.ts'
+import type { Channel } from './channels.ts'
 import type { TransportFault } from './fault.ts'
 import type { Versions, Welcome } from './handshake.ts'
 import type { Directory, Identity } from './identity.ts'
@@ -39,8 +40,10 @@ export interface Wiring {
   /** The identity and the directory change during the transport's life, so they are read at each use. */
   identity(): Identity
   directory(): Directory
-  /** Why a node with this hello or welcome must not take part in the cluster, if so. */
-  objectionTo(handshake: Pick<Welcome, 'features' | 'identity' | 'introduction'>): string | undefined
+  /** @see PeerHandshakes.versionFault */
+  versionFault(welcome: Welcome, channel: Channel): string | undefined
+  /** Why a node with this welcome must not take part in the cluster, if so. */
+  objectionTo(welcome: Welcome): string | undefined
   introductionFor(recipient: NodeId): string | undefined
 }
 

@@ -18,8 +18,7 @@ import { mayWait } from './waiting.ts'
 /** The forms in which jobs run PUBLISH, SPUBLISH and TIME, which are those for scripts. */
 const inJobs = new WeakMap<ResolvedCommand, ResolvedCommand>()
 
-export const mayMix = (caller: Caller): boolean =>
-  caller.link.language === 'resp' && (!caller.forwardsWrites || caller.server.forwarding?.takesMixedGroups === true)
+export const mayMix = (caller: Caller): boolean => caller.link.language === 'resp'
 
 /**
  * Whether the reads behind the last write need no barrier after its commit (`Output.confirm`). They then stay out of the

@@ -145,17 +145,16 @@ async function completed(requests: readonly AdmittedRequest[], reply: Reply, cal
 
 /**
  * Executes the requests unless a watched key has changed. The reply has an integer for each message that is published, and
- * a placeholder for each other `serve` request. Without `publishes`, the messages are left to the client's member too.
+ * a placeholder for each other `serve` request.
  * @see Watches.catchUp for `since`
  */
 export async function transact(
   requests: readonly AdmittedRequest[],
   watched: readonly Watched[],
   caller: Caller,
-  since?: number,
-  publishes?: boolean
+  since?: number
 ): Promise<Reply> {
-  const [reply] = await dispatch([transactionRequest(requests, watched, caller, since, publishes)], caller)
+  const [reply] = await dispatch([transactionRequest(requests, watched, caller, since)], caller)
   return reply as Reply
 }
 
@@ -164,8 +163,7 @@ export function transactionRequest(
   requests: readonly AdmittedRequest[],
   watched: readonly Watched[],
   caller: Caller,
-  since?: number,
-  publishes = true
+  since?: number
 ): AdmittedRequest {
   const commands = [...new Set(requests.map(({ command }) => command))]
   const command: Command = {
@@ -185,7 +183,7 @@ export function transactionRequest(
     },
     run: (db) => {
       const view = new DatabaseView((db as DatabaseView).execution, caller, db.database, 'transaction')
-      return runAll(view, requests, watched, publishes)
+      return runAll(view, requests, watched)
     }
   }
   const transaction = { requests, watched }
@@ -195,12 +193,7 @@ export function transactionRequest(
 const publish = (db: DatabaseView, { command, args }: AdmittedRequest): ReplyOrSteps =>
   (isPublication(command) && command.inScript?.(db, args)) || missing
 
-function* runAll(
-  db: DatabaseView,
-  requests: readonly AdmittedRequest[],
-  watched: readonly Watched[],
-  publishes: boolean
-): Steps<Reply> {
+function* runAll(db: DatabaseView, requests: readonly AdmittedRequest[], watched: readonly Watched[]): Steps<Reply> {
   const { ownership } = db
   db.execution.usedSlots?.addKeys(watched.map(({ key }) => key))
   for (const one of watched) {
@@ -234,7 +227,7 @@ function* runAll(
     }
     let reply: Reply = missing
     if (request.command.run !== undefined) reply = yield* retrying(db, () => execute(db, request))
-    else if (publishes) reply = yield* retrying(db, () => publish(db, request))
+    else reply = yield* retrying(db, () => publish(db, request))
     db.execution.compact(start.writes)
     replies.push(reply)
     replyBytes += sizeOf([reply])

@@ -50,6 +50,14 @@ export class SimulatedPeers implements Peers {
     return newestClusterVersion
   }
 
+  releaseOf(): undefined {
+    return undefined
+  }
+
+  isRefused(): boolean {
+    return false
+  }
+
   send(to: NodeId, report: Report): void {
     this.#context.sendReport(this.#id, to, report)
   }

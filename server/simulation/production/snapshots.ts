@@ -71,7 +71,6 @@ export class SimulatedSnapshots {
       calls,
       counts: { sentBytes: 0, receivedBytes: 0 },
       send: (message, bytes) => this.#send(message, bytes),
-      isOutdated: () => false,
       onEvent: (event) => context.onSnapshot(id, event)
     })
     store.peerDispatcher.on('tables', fieldsOf, (from, request) => this.snapshots.sendTables(from, request))

@@ -59,18 +59,6 @@ export class Leader {
     while (!isDone(await this.state())) await sleep(pollMs)
   }
 
-  /** Whether a member that can be reached has a higher version than the leader, which cannot see that itself. */
-  async isOutdated(): Promise<boolean> {
-    const own = await this.state()
-    const versionOf = ({ member, members }: ClusterState): number =>
-      members.find(({ name }) => name === member)?.version ?? 1
-    const others = own.members.filter(({ name, online }) => online && name !== own.member)
-    const states = await Promise.all(
-      others.map((member) => withTarget(targetOfMember(member, this.#target), askState).catch(() => undefined))
-    )
-    return states.some((state) => state?.clusterId === own.clusterId && versionOf(state) > versionOf(own))
-  }
-
   async #leadsAt(target: Target, signal?: AbortSignal): Promise<boolean> {
     signal?.throwIfAborted()
     const state = await withTarget(target, askState, signal).catch(() => undefined)

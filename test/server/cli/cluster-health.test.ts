@@ -2,7 +2,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { ids, ServedMembers } from '../cluster/support/served-members.ts'
@@ -16,7 +15,6 @@ async function start(stalled = new Set<number>()) {
       }
     }
   }))
-  for (const id of ids) group.versions.set(id, newestClusterVersion)
   await group.pass(2)
   const status = (id: number, ...flags: string[]) =>
     varve(['cluster', 'status', '--port', String(group.port(id)), ...flags], { env: { XDG_CONFIG_HOME: scratch() } })
@@ -49,19 +47,6 @@ test('a member whose reports end does not count', async () => {
   group.cutMessages.add('3 2')
   await group.pass(6)
   expect(await healthAt(2)).toMatchObject({ verdict: 'at-risk', findings: [{ kind: 'silent', member: 'node3' }] })
-})
-
-test('a member of an earlier release gets no reports, and is not called healthy', async () => {
-  const { group, healthAt } = await start()
-  group.versions.set(3, 6)
-  const receivers = new Set<number>()
-  group.intercepts = ({ from, to, kind }) => {
-    if (kind === 'condition' && from !== 3) receivers.add(to)
-    return kind === 'condition' && from === 3
-  }
-  await group.pass(6)
-  expect([...receivers].sort()).toEqual([1, 2])
-  expect(await healthAt(2)).toMatchObject({ verdict: 'unchecked', findings: [{ member: 'node3' }] })
 })
 
 test('a member that is cut off says so', async () => {

@@ -128,11 +128,6 @@ describe('a wait on a follower', () => {
     await cluster.pass(1)
     expect(await ask(1, 'LRANGE jobs 0 -1')).toBe('*1 $1 a')
   })
-
-  test('is refused before the cluster has version 3', async () => {
-    const { ask } = await waitingCluster({ version: 2 })
-    for (const id of [1, 2]) expect(await ask(id, 'BLPOP jobs 0')).toMatch(/^-ERR .* upgrade finalize/)
-  })
 })
 
 describe('the waits of a member that the leader cannot reach', () => {

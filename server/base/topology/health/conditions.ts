@@ -1,6 +1,6 @@
 // Conditions: each member tells the others once a second whether it works, and which members it does not reach. So
 // every member can assess the whole cluster.
-import { features, fieldsOf, supports } from '../../../../lib/internal/base.ts'
+import { fieldsOf } from '../../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
 import { type Condition, conditionIn, type Trouble } from '../condition.ts'
 import { type ClusterView, memberOf } from '../view.ts'
@@ -32,7 +32,7 @@ export class Conditions {
     this.#send(this.#reporters(), true)
   }
 
-  /** Undefined if it is not known: the member is offline, has just connected, or runs a version without reports. */
+  /** Undefined if it is not known: the member is offline, or has just connected. */
   of(id: string): Condition | undefined {
     const view = this.#view
     if (id === view.ownId) return this.#own()
@@ -76,9 +76,7 @@ export class Conditions {
   }
 
   #reporters(): string[] {
-    const { members, peers } = this.#view
-    const reports = (id: string): boolean => supports(memberOf({ members }, id)?.version, features.progressReports)
-    return peers.filter(({ id, isConnected }) => isConnected && reports(id)).map(({ id }) => id)
+    return this.#view.peers.filter(({ isConnected }) => isConnected).map(({ id }) => id)
   }
 
   #send(ids: readonly string[], asks: boolean, own = this.#own()): void {

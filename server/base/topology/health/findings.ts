@@ -114,7 +114,8 @@ const troubleTexts = {
 /** Why the member does not work, or that this is not known. A cause hides its effects. */
 function stateFindings({ view, conditionOf }: Observations, { id, name }: ClusterMember): Found[] {
   const peer = view.peers.find((one) => one.id === id)
-  if (peer?.isConnected === false) return [['offline', `Member ${name} is offline. Start it, or check the network.`]]
+  if (peer?.isConnected === false)
+    return [['offline', peer.versionFault ?? `Member ${name} is offline. Start it, or check the network.`]]
   const condition = conditionOf(id)
   const shortage = view.shortageOf?.(id)
   const catchUp = view.catchUpOf?.(id)
@@ -130,7 +131,7 @@ function stateFindings({ view, conditionOf }: Observations, { id, name }: Cluste
   if (trouble === 'stale' || (condition === undefined && lag > lagRecordsMax))
     return [['behind', `Member ${name} is online, but has not been up to date for seconds. Check its log.`]]
   if (condition !== undefined) return []
-  return [['unchecked', `Member ${name} was not checked: it has not reported yet, or runs varve 0.5.0 or earlier.`]]
+  return [['unchecked', `Member ${name} was not checked: it has not reported yet.`]]
 }
 
 function lookupFindings({ view, conditionOf }: Observations, { id, name }: ClusterMember): Found[] {

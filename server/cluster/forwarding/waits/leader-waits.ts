@@ -5,6 +5,7 @@
 // 2. A new leader starts no wait until the members have sent theirs, and then starts the oldest first.
 
 import { features } from '../../../../lib/internal/base.ts'
+import { peerMessageBytesMax } from '../../../base/peers/messages.ts'
 import { missingArray, type Reply, sizeOf, unanswered, unknownOutcome } from '../../../base/protocol/reply.ts'
 import { leaderOf } from '../../../base/topology/view.ts'
 import { Caller } from '../../../core/commands/base/caller.ts'
@@ -13,7 +14,7 @@ import { accept, admitted } from '../../../core/execute/accept.ts'
 import { run } from '../../../core/execute/dispatch.ts'
 import { deleteOldReplies, deleteReplies, memberRequestId } from '../../../core/services/sessions/member-session.ts'
 import type { ForwarderContext } from '../context.ts'
-import { messageBytesMaxTo, plain } from '../messages.ts'
+import { plain } from '../messages.ts'
 import { type Answers, type Calls, itemBytesMax, itemsMax, type SentWait, type WaitOutcome } from './messages.ts'
 import { lastingRefusalOf } from './put-back.ts'
 
@@ -229,7 +230,7 @@ export class LeaderWaits {
       queueMicrotask(() => this.#end(link))
       return missingArray
     }
-    const replyBytesMax = isOwn ? Number.POSITIVE_INFINITY : messageBytesMaxTo(this.#context.view, link.member)
+    const replyBytesMax = isOwn ? Number.POSITIVE_INFINITY : peerMessageBytesMax
     const requestId =
       request.requestId ?? memberRequestId(link.incarnation, wait.number, wait, { refusal, replyBytesMax })
     return { ...request, kind: 'write', reply: lastingRefusalOf(request), requestId }

@@ -7,7 +7,6 @@
 // 3. If no leader answers for long, the connection closes. The wait stays for an hour, so that its element can be put
 //    back.
 
-import { features, supports } from '../../../../lib/internal/base.ts'
 import { peerMessageBytesMax } from '../../../base/peers/messages.ts'
 import { type CommandRequest, keysOf } from '../../../base/protocol/description.ts'
 import { isNil, type Reply, unanswered, unknownOutcome } from '../../../base/protocol/reply.ts'
@@ -17,7 +16,6 @@ import { isInTransit } from '../../../base/topology/shards/move-steps.ts'
 import type { Caller } from '../../../core/commands/base/caller.ts'
 import type { AdmittedRequest, Blocking } from '../../../core/commands/base/command.ts'
 import { tryAgain } from '../../../core/commands/base/slots.ts'
-import { notFinalized } from '../../../core/execute/collections.ts'
 import { errorReplyTo, isRefused } from '../../../core/execute/errors.ts'
 import { wrapOnce } from '../../../core/execute/once.ts'
 import { unblocked } from '../../../core/execute/waiting.ts'
@@ -119,17 +117,13 @@ export class MemberWaits {
 
   /** `mayFollow`: the request may begin while another member leads. Never rejects. */
   async run(request: AdmittedRequest, caller: Caller, mayFollow: boolean): Promise<Reply> {
-    const { view, store } = this.#context
+    const { store } = this.#context
     try {
       if (!mayFollow) await store.decide({ keys: [], decide: () => undefined })
-      // A leader of varve 0.2.0 would drop the messages.
-      if (!supports(view.version, features.blockingPops)) await store.reads.barrier()
     } catch (error) {
       return errorReplyTo(request, error, caller)
     }
-    if (!supports(view.version, features.blockingPops)) return notFinalized
-    if (request.args.reduce((bytes, { length }) => bytes + length, 0) > peerMessageBytesMax)
-      return tooLarge(peerMessageBytesMax)
+    if (request.args.reduce((bytes, { length }) => bytes + length, 0) > peerMessageBytesMax) return tooLarge
     if (this.#isClosed || caller.link.isDraining) return unanswered
     const { user, version, database, server } = caller
     const wait = this.#add({ user, version, database }, request)

@@ -175,7 +175,7 @@ export class Bootstrap {
     } else if (own.id !== id) {
       this.#refuse(
         `${place}, in which "${name}" is member ${own.id}; this directory is of ${id}: it is not the one that it had. ` +
-          'Upgrade the other members and run "varve cluster upgrade finalize --force", then start this node again.'
+          'Start this node again once the other members run, so that it can join under a new id.'
       )
     } else if (this.#record === undefined) {
       this.#refuse(`${place}, and node "${name}" is one of its members but has not kept that it agreed.`)

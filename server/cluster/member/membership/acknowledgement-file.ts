@@ -3,7 +3,7 @@
 //
 //   acknowledged  four lines: a hash · the acknowledgements as JSON · a hash · the term history as JSON
 //
-// Each hash is the SHA-256 of the cluster id and the next line. Versions before 0.4.0 use only the first two lines.
+// Each hash is the SHA-256 of the cluster id and the next line. A file from before 0.4.0 has only the first two lines.
 import { createHash } from 'node:crypto'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'

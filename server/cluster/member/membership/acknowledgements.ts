@@ -7,7 +7,6 @@
 // 3. Only committed entries are reported. They never leave a log, so an intact member is never taken for a copy.
 // 4. A report whose history has diverged (term-history.ts) is about another copy of the cluster, and does not count.
 
-import { features, supports } from '../../../../lib/internal/base.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
 import type { Entry, LogIndex, NodeId, PeerMessage as RaftMessage } from '../../raft/types.ts'
 import type { Driver } from '../driver.ts'
@@ -84,7 +83,7 @@ export class Acknowledgements {
     if (message.kind === 'vote' || message.kind === 'voteResponse') {
       this.#merge({ id: message.from, term: message.term, index: 0, logTerm: 0 })
     }
-    // A heartbeat commits only entries that this member has acknowledged. This also works with a leader of version 1.
+    // A heartbeat commits only entries that this member has acknowledged.
     if (message.kind !== 'heartbeat' || message.commit <= this.#context.member.log.lastIndex) return true
     return this.check({ id: message.to, term: 0, index: message.commit, logTerm: 0 })
   }
@@ -92,7 +91,7 @@ export class Acknowledgements {
   receive(from: NodeId, report: unknown): void {
     const { driver, member, peers } = this.#context
     if (driver.isStopped || !isReport(report)) return
-    const { history = [] } = report
+    const { history } = report
     const index = divergenceOf(this.history, history)
     if (index !== undefined) {
       this.#reported.delete(from)
@@ -113,19 +112,14 @@ export class Acknowledgements {
     const { peers, driver, heartbeatTicks } = this.#context
     if (driver.isStopped) return
     const members = peers.members()
-    for (const { id } of members) {
-      if (this.#reported.has(id)) continue
-      // Members of version 1 keep no acknowledgements.
-      if (!supports(peers.versionOf(id), features.memberReturn)) this.#reported.add(id)
-      else if (peers.isConnected(id)) peers.send(id, this.#report(true))
-    }
+    for (const { id } of members)
+      if (!this.#reported.has(id) && peers.isConnected(id)) peers.send(id, this.#report(true))
     this.#countReports()
     if (++this.#ticks % heartbeatTicks !== 0) return
     const { id: own, role } = driver.status
     const report = this.#report(false)
     if (role === 'leader' && (this.#hasChanged || this.#ticks % (heartbeatTicks * repeatHeartbeats) === 0)) {
-      for (const { id } of members)
-        if (id !== own && supports(peers.versionOf(id), features.memberReturn)) peers.send(id, report)
+      for (const { id } of members) if (id !== own) peers.send(id, report)
     }
     if (this.#hasChanged) peers.save(report.acknowledgements, this.#history)
     this.#hasChanged = false
@@ -208,7 +202,7 @@ export const isAcknowledgement = (one: Partial<Acknowledgement> | null): boolean
   [one?.id, one?.term, one?.index, one?.logTerm].every(Number.isSafeInteger)
 
 function isReport(value: unknown): value is Report {
-  const { acknowledgements, voters, applied, history = [] } = (value ?? {}) as Partial<Report>
+  const { acknowledgements, voters, applied, history } = (value ?? {}) as Partial<Report>
   return (
     Number.isSafeInteger(applied) &&
     Array.isArray(voters) &&

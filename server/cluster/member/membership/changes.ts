@@ -1,10 +1,10 @@
 // MembershipChanges: the leader proposes the steps of rules.ts, one at a time. All that remains to be done follows from
 // the member list, so the next leader continues where this one stops.
 
-import { features, supports } from '../../../../lib/internal/base.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import { ChangeRefused, type InvitationRequest, type MembershipControl } from '../../../base/topology/membership.ts'
+import { oldestServedVersion } from '../../../base/topology/served-version.ts'
 import { StoreError } from '../../../core/store/store.ts'
 import { isJoint } from '../../raft/membership.ts'
 import type { Entry, LogIndex, NodeId } from '../../raft/types.ts'
@@ -67,6 +67,11 @@ export class MembershipChanges implements MembershipControl {
     return this.#request((situation) => rules.finalize(situation, isForced))
   }
 
+  /** Goes before all other changes, which wait for it. @see VersionRaise */
+  async raiseVersion(): Promise<void> {
+    if (this.#isIdle()) await this.#propose(rules.raiseVersion(this.#situation()))
+  }
+
   /**
    * Handles the request of a node to join. The node repeats it until it finds its id in the member list, or is refused.
    * `objection` is only asked about a node that the rules admit.
@@ -120,24 +125,27 @@ export class MembershipChanges implements MembershipControl {
   }
 
   #mayPropose(): boolean {
-    const { leadership, driver, time } = this.#context
-    return leadership.isReady && time.isSet && !driver.isChangingMembership && !isJoint(driver.status.membership)
+    const { member, time } = this.#context
+    return this.#isIdle() && time.isSet && memberListOf(member.applied.membership).version >= oldestServedVersion
+  }
+
+  #isIdle(): boolean {
+    const { leadership, driver } = this.#context
+    return leadership.isReady && !driver.isChangingMembership && !isJoint(driver.status.membership)
   }
 
   #situation(): rules.Situation {
     const { member, driver, peers } = this.#context
     const { id: leader, membership } = driver.status
-    const recorded = memberListOf(member.applied.membership)
     return {
       leader,
       voters: membership.voters,
-      // A cluster of version 1 cannot record moves.
-      memberList: supports(recorded.version, features.memberChanges)
-        ? recorded
-        : withAddresses(recorded, peers.members()),
+      memberList: memberListOf(member.applied.membership),
       nowMs: this.#context.time.nowMs(),
       isOnline: (id) => id === leader || peers.isConnected(id),
-      versionOf: (id) => peers.versionOf(id)
+      versionOf: (id) => peers.versionOf(id),
+      releaseOf: (id) => peers.releaseOf(id),
+      isRefused: (id) => peers.isRefused(id)
     }
   }
 
@@ -145,9 +153,7 @@ export class MembershipChanges implements MembershipControl {
   #recordMoves(): boolean {
     const { member, leadership, peers } = this.#context
     const memberList = memberListOf(member.applied.membership)
-    const moved = supports(memberList.version, features.memberChanges)
-      ? this.addressChanges.confirmed(leadership.leader, memberList.members, peers.members())
-      : []
+    const moved = this.addressChanges.confirmed(leadership.leader, memberList.members, peers.members())
     if (moved.length > 0) this.#attempt({ memberList: withAddresses(memberList, moved), changes: [] })
     return moved.length > 0
   }

@@ -36,6 +36,9 @@ export interface ContactsContext extends Pick<Peers, 'saved' | 'savedHistory' | 
   readonly clock: Clock
   /** The member list of the last applied entry. */
   readonly applied: MemberList
+  /** The cluster version that the others have stated before the start. It may be ahead of the member list. */
+  readonly heardVersion: number
+  readonly release?: string | undefined
   readonly hasLeader: () => boolean
   readonly hasHadLeader: () => boolean
   /** @see Introductions.objectionTo */
@@ -145,6 +148,15 @@ export class Contacts implements Peers {
     return this.#context.transport.versionOf(id)
   }
 
+  releaseOf(id: NodeId): string | undefined {
+    const { identity, release, transport } = this.#context
+    return id === identity.id ? release : transport.releaseOf(id)
+  }
+
+  isRefused(id: NodeId): boolean {
+    return this.#context.transport.versionFaultOf(id) !== undefined
+  }
+
   send(to: NodeId, report: Report): void {
     this.#context.transport.sendPeerMessage(to, encodePeerMessage('acknowledged', report))
   }
@@ -192,8 +204,8 @@ export class Contacts implements Peers {
   }
 
   #connect(): void {
-    const { transport, identity } = this.#context
-    transport.become(identity, this.#dialled(), this.#memberList.version)
+    const { transport, identity, heardVersion } = this.#context
+    transport.become(identity, this.#dialled(), Math.max(this.#memberList.version, heardVersion))
   }
 
   #dialled(): readonly MemberInfo[] {
@@ -266,13 +278,9 @@ export class Contacts implements Peers {
     onWarning?.(`No other member reaches this node at ${identity.addresses.peer}. ${advice}`)
   }
 
-  #learn({ peer, roster: memberList, reached = [], lacksDiscovery }: Answered): void {
-    if (memberList === undefined) {
-      // A node of cluster version 1 never sends a list. A newer one without a list is still opening its database, so it
-      // has no introduction that would reveal a copy.
-      if (lacksDiscovery && this.#unconfirmed.has(peer.id)) this.found(peer)
-      return
-    }
+  #learn({ peer, roster: memberList, reached = [] }: Answered): void {
+    // A node without a list is still opening its database, so it has no introduction that would reveal a copy.
+    if (memberList === undefined) return
     if (memberList.index > this.#memberList.index) this.onMemberList(memberList)
     for (const member of memberList.members) {
       if (!this.isConnected(member.id) && (member.id === peer.id || reached.includes(member.id))) this.found(member)

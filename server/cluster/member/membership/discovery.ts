@@ -2,7 +2,7 @@
 // a statement (transport/exchange.ts), so the two nodes need not know each other.
 //
 //   request, response := byte 0, with which no statement of a bootstrap begins · JSON
-import { type Fields, features, fieldsOf } from '../../../../lib/internal/base.ts'
+import { type Fields, fieldsOf } from '../../../../lib/internal/base.ts'
 import type { NodeId } from '../../raft/types.ts'
 import { parseAddress } from '../../transport/address.ts'
 import { badBytes, TransportFault } from '../../transport/fault.ts'
@@ -18,7 +18,7 @@ export interface DiscoveryRequest {
 }
 
 export interface DiscoveryResponse {
-  /** The member list. It is missing if the node is no member, is opening its database, or lacks discovery. */
+  /** The member list. It is missing if the node is no member, or is opening its database. */
   readonly roster?: MemberList
   /** The members whose addresses in the member list are known to work. */
   readonly reached?: readonly NodeId[]
@@ -34,8 +34,8 @@ export interface DiscoveryResponse {
 
 export interface Answered extends DiscoveryResponse {
   readonly peer: Identity
-  /** The node supports only cluster version 1, so it was sent no request. */
-  readonly lacksDiscovery: boolean
+  /** The highest cluster version that both nodes support. */
+  readonly version: number
 }
 
 export const isDiscoveryRequest = (statement: Buffer): boolean => statement[0] === 0
@@ -57,7 +57,6 @@ export function decodeDiscoveryRequest(statement: Buffer): DiscoveryRequest {
 }
 
 function decodeDiscoveryResponse(statement: Buffer): DiscoveryResponse {
-  if (statement.length === 0) return {}
   const { roster: memberList, reached, introduction, verdict, lookup } = decodeBody(statement) as DiscoveryResponse
   if (!isMemberList(memberList) || !Array.isArray(reached)) return {}
   return {
@@ -78,19 +77,13 @@ export async function discover(
   const address = parseAddress(at)
   if (address === undefined) return new TransportFault('UNREACHABLE', `${at} is not an address.`)
   try {
-    const { peer, introduction, statement } = await transport.exchange(
+    const { peer, version, introduction, statement } = await transport.exchange(
       address,
       undefined,
-      encodeDiscovery(request),
-      features.memberChanges.clusterVersion
+      encodeDiscovery(request)
     )
     const response = decodeDiscoveryResponse(statement)
-    return {
-      ...response,
-      peer,
-      introduction: response.introduction ?? introduction,
-      lacksDiscovery: statement.length === 0
-    }
+    return { ...response, peer, version, introduction: response.introduction ?? introduction }
   } catch (error) {
     if (error instanceof TransportFault) return error
     throw error

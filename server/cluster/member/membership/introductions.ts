@@ -4,7 +4,6 @@
 //
 // 1. An objection changes nothing, and the node dials again. So one that rests on a stale connection only delays it.
 // 2. The introduction of a node at a new address, or of a removed member, never stops this member.
-// 3. Nodes before version 0.4.0 send no introduction, and meet no objection here.
 import { createHash } from 'node:crypto'
 import type { LogIndex, NodeId, Term } from '../../raft/types.ts'
 import type { Welcome } from '../../transport/handshake.ts'
@@ -22,8 +21,8 @@ interface Introduction {
   readonly history: TermHistory
   /** The members to which the sender is connected, with their addresses. */
   readonly reached: readonly (readonly [NodeId, string])[]
-  /** Whether the sender encrypts its files. Missing before version 0.6.0. */
-  readonly isEncrypted?: boolean
+  /** Whether the sender encrypts its files. */
+  readonly isEncrypted: boolean
   /** What the sender knows of the recipient. */
   readonly address?: string | undefined
   readonly acknowledged?: Acknowledgement | undefined
@@ -83,7 +82,7 @@ export class Introductions {
     return JSON.stringify(introduction)
   }
 
-  /** Whether a member encrypts its files; undefined if it is not connected, or does not say. */
+  /** Whether a member encrypts its files; undefined if it is not connected. */
   isEncrypted(id: NodeId): boolean | undefined {
     const { identity, isEncrypted, welcomeOf } = this.#context
     return id === identity.id ? isEncrypted : parseIntroduction(welcomeOf(id)?.introduction)?.isEncrypted

@@ -10,6 +10,7 @@ import { type Clock, newestClusterVersion, sleep } from '../../../../lib/interna
 import { becomeMember, type MemberOptions } from '../../../../lib/internal/member.ts'
 import { lookupAdvice, lookupVerb } from '../../../../lib/internal/names.ts'
 import { freeBytesAt } from '../../../base/files/free-bytes.ts'
+import { oldestServedVersion } from '../../../base/topology/served-version.ts'
 import { emptyMembership } from '../../raft/membership.ts'
 import { none } from '../../raft/types.ts'
 import type { OnStatement } from '../../transport/exchange.ts'
@@ -22,8 +23,9 @@ import { timeoutsOf } from '../timing.ts'
 import { type Arrival, setAside } from './arrival.ts'
 import type { Answered } from './discovery.ts'
 import { DiscoveryRounds } from './discovery-rounds.ts'
+import { checkedVersion } from './earlier-cluster.ts'
 import { deleteExpendable } from './former-files.ts'
-import { encryptionObstacle, type MemberList, storedOf } from './member-list.ts'
+import { type MemberList, storedOf } from './member-list.ts'
 
 export interface JoinOptions {
   readonly directory: string
@@ -138,7 +140,6 @@ export class Join {
     if (plan === undefined) await this.#join(transport)
     else {
       const { clusterId, members, version = 1 } = plan
-      this.#checkEncryption(version)
       const voters = members.map(({ id }) => id).sort((a, b) => a - b)
       await this.#become(clusterId, storedOf({ ...emptyMembership, voters }, { members, version }))
     }
@@ -209,27 +210,31 @@ export class Join {
     const endMs = clock.monotonicMs() + timeoutsOf(electionTimeoutMs).admissionMs
     // Without a token, a former member gives up its files only for the cluster that they came from.
     let joins = token === undefined ? metadata.clusterId : undefined
+    // A leader of an earlier release would admit this node to a cluster in which it cannot take part.
+    let isServed = joins !== undefined && metadata.clusterVersion >= oldestServedVersion
     const rounds = new DiscoveryRounds(transport, this.#options.clock)
     for (; ; await this.#sleep()) {
-      const request = joins === undefined ? {} : { joins, token }
+      const request = isServed ? { joins, token } : {}
       const all = await rounds.ask([...this.#addresses], request)
       // A node that became a member after the handshake has sent its member list, but not the id of its cluster.
       const answers = all.filter(
         (one): one is Answered => 'peer' in one && one.roster !== undefined && one.peer.clusterId !== ''
       )
       joins ??= answers[0]?.peer.clusterId
+      const known = answers.find(({ peer }) => peer.clusterId === joins)?.roster
+      if (joins !== undefined && known !== undefined)
+        isServed ||= checkedVersion(joins, known, all) >= oldestServedVersion
       const mayFound = joins === undefined && this.#awaitsFounder && this.#bootstrapping !== undefined
       if (mayFound && (this.#isAskedToFound || this.#isFirstToSeed(all))) return undefined
-      let isFault = all.length === 0
+      let isFault = all.length === 0 || all.some((one) => 'code' in one && one.code === 'OUTDATED')
       let reason = all.flatMap((one) =>
-        'peer' in one || !['REFUSED', 'IDENTITY', 'INSECURE', 'TLS'].includes(one.code) ? [] : one.message
+        'peer' in one || !['REFUSED', 'OUTDATED', 'IDENTITY', 'INSECURE', 'TLS'].includes(one.code) ? [] : one.message
       )[0]
       for (const { peer, roster: memberList, verdict, reached = [] } of answers) {
         if (memberList === undefined || peer.clusterId !== joins) {
           reason ??= `Node "${peer.name}" belongs to another cluster. To join that one, empty the data directory.`
           continue
         }
-        this.#checkEncryption(memberList.version)
         if (memberList.members.some((member) => member.id === id))
           return { clusterId: peer.clusterId, roster: memberList }
         if (verdict?.kind === 'refused' && isIntact) await this.#stay(verdict.sentence)
@@ -262,11 +267,6 @@ export class Join {
     await this.#arrival.metadata.save({ lackOfRoom: undefined, successorId: undefined })
     this.#options.onWarning?.(`This member keeps its id and its tables, and tries again later. ${reason}`)
     throw mustStay
-  }
-
-  #checkEncryption(clusterVersion: number): void {
-    const obstacle = this.#options.engine.encryptionKey === undefined ? undefined : encryptionObstacle(clusterVersion)
-    if (obstacle !== undefined) throw new Error(obstacle)
   }
 
   async #become(clusterId: string, membership: unknown): Promise<void> {

@@ -2,7 +2,6 @@
 // the cluster version, and open invitations. A membership entry carries the whole next member list as JSON, and the
 // member list of the last applied entry is stored with the tables.
 
-import { features, supports } from '../../../../lib/internal/base.ts'
 import type { Recovery } from '../../../base/topology/membership.ts'
 import { invariant } from '../../raft/invariant.ts'
 import { changeMembership, emptyMembership } from '../../raft/membership.ts'
@@ -10,12 +9,6 @@ import type { LogIndex, Membership, MembershipChange, MembershipEntry, PeerChang
 import type { MemberInfo } from '../../transport/identity.ts'
 import { changePayloadOf } from '../log/entries.ts'
 import type { StoredMembership } from '../log/log.ts'
-
-/** Why a member of a cluster with this version must not be encrypted: earlier members could not continue its archive. */
-export const encryptionObstacle = (version: number): string | undefined =>
-  supports(version, features.encryptedMembers)
-    ? undefined
-    : `An encrypted member needs cluster version ${features.encryptedMembers.clusterVersion}, and this cluster has ${version}. Upgrade all members, and run "varve cluster upgrade finalize".`
 
 export interface ListedMember extends MemberInfo {
   /** Without it, the member votes, or will vote once it has caught up. */

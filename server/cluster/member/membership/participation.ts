@@ -3,18 +3,21 @@ import type { Entry, PeerMessage as RaftMessage } from '../../raft/types.ts'
 import { Acknowledgements, type AcknowledgementsContext } from './acknowledgements.ts'
 import { type ChangesContext, MembershipChanges } from './changes.ts'
 import { memberListOf } from './member-list.ts'
+import { VersionRaise, type VersionRaiseContext } from './version-raise.ts'
 
 export class Participation {
   readonly changes: MembershipChanges
   readonly acknowledgements: Acknowledgements
+  readonly raise: VersionRaise
   readonly #context: ChangesContext
   #stored: unknown
 
-  constructor(context: ChangesContext & AcknowledgementsContext) {
+  constructor(context: ChangesContext & AcknowledgementsContext & VersionRaiseContext) {
     this.#context = context
     this.#stored = context.member.applied.membership
     this.changes = new MembershipChanges(context)
     this.acknowledgements = new Acknowledgements(context)
+    this.raise = new VersionRaise(context, this.changes)
   }
 
   /** Whether the core may be given this message. */
@@ -25,6 +28,7 @@ export class Participation {
 
   tick(): void {
     this.acknowledgements.tick()
+    this.raise.tick()
     this.changes.tick()
   }
 
@@ -35,6 +39,7 @@ export class Participation {
     this.acknowledgements.entriesApplied(entries)
     if (member.applied.membership === this.#stored) return
     this.#stored = member.applied.membership
+    this.raise.update()
     peers.onMemberList(memberListOf(this.#stored))
   }
 }

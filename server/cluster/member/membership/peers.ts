@@ -21,8 +21,7 @@ export interface Report {
   readonly voters: readonly NodeId[]
   readonly applied: LogIndex
   readonly wantsReport: boolean
-  /** Missing before version 0.4.0. */
-  readonly history?: TermHistory
+  readonly history: TermHistory
 }
 
 export interface Peers {
@@ -36,7 +35,11 @@ export interface Peers {
   /** The newest known members with their present addresses, including this one. They may be ahead of the log. */
   members(): readonly MemberInfo[]
   isConnected(id: NodeId): boolean
+  /** These two are from the last handshake. Releases up to 0.8.0 do not tell theirs. */
   versionOf(id: NodeId): number | undefined
+  releaseOf(id: NodeId): string | undefined
+  /** Whether a member runs, and is not connected because its release is refused. */
+  isRefused(id: NodeId): boolean
   /** The report may be lost. */
   send(to: NodeId, report: Report): void
   /** This member has applied a membership entry or installed a snapshot. */

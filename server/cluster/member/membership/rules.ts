@@ -5,8 +5,9 @@
 // A voter becomes a learner before it is removed. Once its removal is committed, a majority therefore knows that its
 // vote is not needed, and it can stop.
 import { createHash } from 'node:crypto'
-import { features, newestClusterVersion, supports } from '../../../../lib/internal/base.ts'
+import { newestClusterVersion } from '../../../../lib/internal/base.ts'
 import { ChangeRefused, type InvitationRequest } from '../../../base/topology/membership.ts'
+import { oldestServedVersion } from '../../../base/topology/served-version.ts'
 import type { NodeId, PeerChange } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
 import type { ListedMember, MemberList } from './member-list.ts'
@@ -18,6 +19,8 @@ export interface Situation {
   readonly nowMs: number
   readonly isOnline: (id: NodeId) => boolean
   readonly versionOf: (id: NodeId) => number | undefined
+  readonly releaseOf: (id: NodeId) => string | undefined
+  readonly isRefused: (id: NodeId) => boolean
 }
 
 export interface Step {
@@ -39,8 +42,6 @@ export interface Verdict {
 
 /** The limit of members and open invitations together. */
 const placesMax = 64
-export const notFinalized =
-  'Members cannot change while the cluster has version 1. Upgrade all members, then run "varve cluster upgrade finalize".'
 
 const hashOf = (token: string): string => createHash('sha256').update(token).digest('base64url')
 const named = <Item extends { readonly name: string }>(items: readonly Item[], name: string): Item | undefined =>
@@ -49,7 +50,6 @@ const without = <Item extends { readonly name: string }>(items: readonly Item[],
   items.filter((item) => item.name !== name)
 
 function existing(memberList: MemberList, name: string): ListedMember {
-  if (!supports(memberList.version, features.memberChanges)) throw new ChangeRefused(notFinalized)
   const member = named(memberList.members, name)
   if (member !== undefined) return member
   throw new ChangeRefused(
@@ -63,7 +63,6 @@ const withStanding = (memberList: MemberList, id: NodeId, standing: ListedMember
 })
 
 export function invite({ memberList, nowMs }: Situation, { name, as, token, validMs }: InvitationRequest): Step {
-  if (!supports(memberList.version, features.memberChanges)) throw new ChangeRefused(notFinalized)
   if (as !== 'successor' && named(memberList.members, name) !== undefined) {
     throw new ChangeRefused(
       `${name} is a member already. Choose another node.id, or use "varve cluster replace ${name}".`
@@ -101,7 +100,6 @@ export function admit(situation: Situation, node: Applicant, token?: string): St
     const command = `varve cluster ${former === undefined ? 'add' : 'replace'} ${name}`
     return { kind: 'refused', sentence: `${cause} Get a token with "${command}", and set cluster.join_token.` }
   }
-  if (!supports(memberList.version, features.memberChanges)) return { kind: 'waiting', sentence: notFinalized }
   if (former !== undefined && isOnline(former.id)) {
     return { kind: 'waiting', sentence: `Waiting for the former member "${name}" to stop.` }
   }
@@ -153,13 +151,31 @@ export function promote({ memberList }: Situation, name: string): Step {
   return { memberList: withStanding(memberList, id, undefined), changes: [] }
 }
 
-export function finalize({ memberList, leader, isOnline, versionOf }: Situation, isForced: boolean): Step {
-  const others = memberList.version >= newestClusterVersion ? [] : memberList.members.filter(({ id }) => id !== leader)
-  for (const { id, name } of others) {
-    if (isOnline(id) && (versionOf(id) ?? 1) < newestClusterVersion) {
+export const raiseVersion = ({ memberList }: Situation): Step => ({
+  memberList: { ...memberList, version: Math.max(memberList.version, oldestServedVersion) },
+  changes: []
+})
+
+/** Compares the numbers of two releases, such as 0.9.1 and 0.10.0. */
+function isEarlierRelease(release = '', other = ''): boolean {
+  const [own = [], others = []] = [release, other].map((text) =>
+    text.split('.', 3).map((part) => Number.parseInt(part, 10))
+  )
+  return (own.map((number, at) => number - (others[at] ?? Number.NaN)).find((difference) => difference !== 0) ?? 0) < 0
+}
+
+/** Two releases may have the same cluster version, so their numbers are compared too. */
+export function finalize(situation: Situation, isForced: boolean): Step {
+  const { memberList, leader, isOnline, isRefused, versionOf, releaseOf } = situation
+  const online = memberList.members.filter(({ id }) => isOnline(id))
+  const isEarlier = (id: NodeId): boolean =>
+    (id !== leader && (versionOf(id) ?? 1) < newestClusterVersion) ||
+    online.some((other) => isEarlierRelease(releaseOf(id), releaseOf(other.id)))
+  for (const { id, name } of memberList.members) {
+    if (isOnline(id) ? isEarlier(id) : isRefused(id)) {
       throw new ChangeRefused(`Member ${name} runs an older varve. Upgrade it first.`)
     }
-    if (!isOnline(id) && !isForced) {
+    if (!isOnline(id) && !isForced && memberList.version < newestClusterVersion) {
       throw new ChangeRefused(
         `Member ${name} is offline, so its version is unknown. Start it, or use --force if it is lost.`
       )

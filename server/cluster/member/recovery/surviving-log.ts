@@ -1,6 +1,5 @@
 // SurvivingLog: what the log of a surviving member holds, and the member list of a cluster that continues from it.
 
-import { features } from '../../../../lib/internal/base.ts'
 import type { Survivor } from '../../../../lib/internal/member.ts'
 import type { Recovery } from '../../../base/topology/membership.ts'
 import { emptyMembership, isVoter } from '../../raft/membership.ts'
@@ -20,9 +19,6 @@ export interface SurvivingLog {
   readonly isVoter: boolean
   readonly memberList: MemberList
 }
-
-/** Only `upgrade finalize` leads beyond this version, because it also has the indexes built again. */
-const recoveredVersionMin = features.indexes.clusterVersion - 1
 
 export function survivingLogOf(survivor: Survivor): SurvivingLog {
   const { identity, applied, log } = survivor.member
@@ -57,7 +53,7 @@ export function recoveredMemberList({ id, memberList }: SurvivingLog, recovery: 
   const learners = members.flatMap((one) => (one.id === id ? [] : one.id)).sort((a, b) => a - b)
   return {
     index: 0,
-    version: Math.max(memberList.version, recoveredVersionMin),
+    version: memberList.version,
     members,
     founding: { ...emptyMembership, voters: [id], learners },
     invitations: [],

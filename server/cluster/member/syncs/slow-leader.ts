@@ -67,7 +67,7 @@ export class SlowLeader {
       this.#betterSinceMs.clear()
       return
     }
-    const successor = this.#chooseSuccessor(status, ownMs, waitedMs >= patientMs + 2 * usualMs, nowMs)
+    const successor = this.#chooseSuccessor(ownMs, waitedMs >= patientMs + 2 * usualMs, nowMs)
     if (successor === undefined) {
       this.#probe(nowMs)
       return
@@ -93,11 +93,11 @@ export class SlowLeader {
     }
   }
 
-  #chooseSuccessor(status: Status, ownMs: number, isHung: boolean, nowMs: number): NodeId | undefined {
+  #chooseSuccessor(ownMs: number, isHung: boolean, nowMs: number): NodeId | undefined {
     const { electionMs } = this.#context
     const doublings = isHung ? 0 : Math.min(Math.max(0, this.#slowLeaders.count - slowLeadersMax), doublingsMax)
     const proven = this.#context.successors().filter((peer) => {
-      if (!this.#isBetter(peer, status, ownMs)) {
+      if (!this.#isBetter(peer, ownMs)) {
         this.#betterSinceMs.delete(peer.id)
         return false
       }
@@ -109,12 +109,9 @@ export class SlowLeader {
     return proven[0]?.id
   }
 
-  #isBetter({ id, state, match }: ProgressStatus, status: Status, ownMs: number): boolean {
-    if (state !== 'replicate') return false
+  #isBetter({ id, state }: ProgressStatus, ownMs: number): boolean {
     const report = this.#context.reports.of(id)
-    if (report !== undefined) return report.mayLead && 2 * worstMsOf(report) <= ownMs
-    // A member of an earlier release shows its disk only by storing entries before the leader does.
-    return match > (status.progress.find((peer) => peer.id === status.id)?.match ?? match)
+    return state === 'replicate' && report?.mayLead === true && 2 * worstMsOf(report) <= ownMs
   }
 
   #probe(nowMs: number): void {

@@ -17,14 +17,12 @@ export interface SyncReportsContext {
   /** False while this member would refuse the leadership or pass it on. */
   readonly mayLead: () => boolean
   readonly receivedBytes: () => number | undefined
-  /** False for a member of varve 0.5.0 or earlier. */
-  readonly takesReports: (id: NodeId) => boolean
   readonly send: (to: NodeId, message: Buffer) => void
 }
 
 export interface SyncReport extends SyncFigures {
   readonly mayLead: boolean
-  /** A count of the bytes from its leader (stalled-leader.ts). Missing while it writes to its log, and in varve 0.6.0. */
+  /** A count of the bytes from its leader (stalled-leader.ts). Missing while it writes to its log. */
   readonly receivedBytes?: number | undefined
 }
 
@@ -107,7 +105,7 @@ export class SyncReports {
   }
 
   tick(): void {
-    const { id: ownId, times, heartbeatTicks, mayLead, takesReports, send } = this.#context
+    const { id: ownId, times, heartbeatTicks, mayLead, send } = this.#context
     const membership = this.#context.membership()
     this.#ticks++
     times.tick()
@@ -119,7 +117,7 @@ export class SyncReports {
     this.#voteMs = this.#ofMajority(membership, voteMsOf) ?? 0
     if (this.#ticks % (heartbeatTicks * (worstMsOf(own) >= noticeableMs ? 1 : quietHeartbeats)) !== 0) return
     const message = encodePeerMessage('syncs', { ...own, receivedBytes: this.#context.receivedBytes() })
-    for (const id of membersOf(membership)) if (id !== ownId && takesReports(id)) send(id, message)
+    for (const id of membersOf(membership)) if (id !== ownId) send(id, message)
   }
 
   #note(id: NodeId, report: SyncReport): void {
@@ -129,14 +127,10 @@ export class SyncReports {
     else if (worstMsOf(report) < slowMs / 2) this.#slow.delete(id)
   }
 
-  /**
-   * The time of the slowest member of the quickest majority; undefined if no majority reports. A member of an earlier
-   * release is taken to have a disk like this one.
-   */
+  /** The time of the slowest member of the quickest majority; undefined if no majority reports. */
   #ofMajority(membership: Membership, msOf: (report: SyncReport) => number): number | undefined {
-    const { id: ownId, takesReports } = this.#context
     return majorityMs(membership, (id) => {
-      const report = this.#reports.get(takesReports(id) ? id : ownId)
+      const report = this.#reports.get(id)
       return report && msOf(report)
     })
   }

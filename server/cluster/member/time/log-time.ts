@@ -22,7 +22,6 @@ export interface LogTimeContext {
     /** The time of the last applied record. */
     readonly timeMs: number
     wallMs(): number
-    expireUntil(timeMs: number): void
   }
   readonly leadership: { readonly leader: NodeId; readonly isReady: boolean }
   readonly monotonicMs: () => number
@@ -31,8 +30,6 @@ export interface LogTimeContext {
   readonly voters: () => Halves
   /** The message may be lost. */
   readonly send: (to: NodeId, message: Buffer) => void
-  /** Whether a peer runs a version of varve that ignores these messages. */
-  readonly isOutdated: (id: NodeId) => boolean
   /** Proposes an empty record with this time. Returns false if it was dropped. */
   readonly propose: (timeMs: number) => boolean
   readonly onClock: OnClock
@@ -161,13 +158,11 @@ export class LogTime {
 
   /** Answers the calls whose time is reached, and asks for a record for the others. Call it after each apply. */
   answerWaiting(): void {
-    const { storage, leadership, isOutdated } = this.#context
+    const { storage, leadership } = this.#context
     if (this.#pending !== undefined && this.#pending.timeMs <= storage.timeMs) this.#pending = undefined
     this.#propose()
     if (this.#waiting.count === 0 || !this.#clock.isSet) return
     const nowMs = this.nowMs()
-    // Such a leader commits no record on request, and all members of its version go by their own clocks.
-    if (isOutdated(leadership.leader)) storage.expireUntil(nowMs)
     let untilMs = 0
     for (const { call } of this.#waiting.all) {
       call.untilMs = Math.min(call.untilMs, nowMs)
@@ -242,12 +237,12 @@ export class LogTime {
   }
 
   #measure(): void {
-    const { storage, isOutdated, monotonicMs } = this.#context
+    const { storage, monotonicMs } = this.#context
     const voters = this.#context.voters()
     // The wall clock is read first, so that a delay between the two readings cannot put it ahead.
     const stepMs = this.#peers.noteOwn(storage.wallMs(), monotonicMs())
     if (Math.abs(stepMs) >= stepMsMin) this.#askedMs = Number.NEGATIVE_INFINITY
-    const majority = this.#peers.majority(voters, isOutdated)
+    const majority = this.#peers.majority(voters)
     if (this.#awaitsMoreClocks(majority)) return
     this.#clock.setMajority(majority)
     const offsetMs = this.clientMs() - monotonicMs()

@@ -61,13 +61,11 @@ export class PeerClocks {
     return this.#readings
   }
 
-  /**
-   * A majority of the voters has reached `lowMs`, and no majority is beyond `highMs`, whatever the unknown clocks show.
-   * If too few clocks are known, this member's clock stands in for those of voters that cannot report theirs.
-   */
-  majority(voters: Halves, cannotReport: (id: NodeId) => boolean): Interval {
-    const reported = this.#majority(voters, (id) => id)
-    return reported !== unbounded ? reported : this.#majority(voters, (id) => (cannotReport(id) ? this.#ownId : id))
+  /** A majority of the voters has reached `lowMs`, and no majority is beyond `highMs`, whatever the unknown clocks show. */
+  majority(voters: Halves): Interval {
+    const clockOf = (id: NodeId): Interval => this.#readings.get(id) ?? unbounded
+    const lowMs = jointIndex(voters, (id) => this.#estimateOf(clockOf(id)))
+    return Number.isFinite(lowMs) ? { lowMs, highMs: jointIndex(voters, (id) => clockOf(id).highMs) } : unbounded
   }
 
   /** The width of the intervals within which the clocks of a majority are known. */
@@ -76,12 +74,6 @@ export class PeerClocks {
       const { lowMs, highMs } = this.#readings.get(id) ?? unbounded
       return lowMs - highMs
     })
-  }
-
-  #majority(voters: Halves, standIn: (id: NodeId) => NodeId): Interval {
-    const clockOf = (id: NodeId): Interval => this.#readings.get(standIn(id)) ?? unbounded
-    const lowMs = jointIndex(voters, (id) => this.#estimateOf(clockOf(id)))
-    return Number.isFinite(lowMs) ? { lowMs, highMs: jointIndex(voters, (id) => clockOf(id).highMs) } : unbounded
   }
 
   // Clocks usually agree. Assuming so where the reading allows it keeps the delay of the network out of the time.

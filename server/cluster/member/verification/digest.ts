@@ -1,13 +1,11 @@
 // The digest of a member: SHA-256 over the keys, values, kinds and expiry times of all its spaces, as a snapshot shows
-// them. It does not depend on how the entries are spread over tables, which differs between members. Without
-// collections and indexes it equals that of version 0.2.0.
+// them. It does not depend on how the entries are spread over tables, which differs between members.
 import { createHash, type Hash } from 'node:crypto'
 import type { Snapshot, Space } from '../../../../lib/index.ts'
-import { features, type Pair, supports } from '../../../../lib/internal/base.ts'
+import type { Pair } from '../../../../lib/internal/base.ts'
 import { allTimers } from '../../../../lib/internal/collections.ts'
 import { recordPrefix } from '../../../../lib/internal/indexes.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
-import { memberListOf } from '../membership/member-list.ts'
 
 export interface DigestProgress {
   /** The entries of clients that were read so far. */
@@ -30,8 +28,6 @@ export async function digestOf(member: Member, snapshot: Snapshot, progress: Dig
   const hasExpiry = member.mayExpireBy(Number.MAX_SAFE_INTEGER)
   const spaces: Space<Buffer, Buffer>[] = [database]
   const indexes: Space<Buffer, Buffer>[] = []
-  // The members of earlier clusters may be of a release whose digest leaves out index entries.
-  const hasIndexes = supports(memberListOf(member.applied.membership).version, features.indexes)
   const subkeysEnd = Buffer.from(allTimers.lt)
   let internalEntries = 0
   for await (const [key, value] of database.systemBytes.iterator({ snapshot, lt: subkeysEnd, fillCache: false })) {
@@ -43,8 +39,7 @@ export async function digestOf(member: Member, snapshot: Snapshot, progress: Dig
     const key = bytes.toString()
     await digest.add(Buffer.from(key), value, 0)
     if (key.startsWith(spacePrefix)) spaces.push(database.space(key.slice(spacePrefix.length)))
-    if (hasIndexes && key.startsWith(recordPrefix))
-      indexes.push(database.indexEntries(Number(key.slice(recordPrefix.length))))
+    if (key.startsWith(recordPrefix)) indexes.push(database.indexEntries(Number(key.slice(recordPrefix.length))))
   }
   for (const space of [...spaces, ...indexes]) {
     const isOfClients = !indexes.includes(space)

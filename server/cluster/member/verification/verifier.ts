@@ -12,7 +12,6 @@ export interface VerifierContext {
   readonly member: Member
   readonly calls: PeerCalls
   readonly members: () => readonly { readonly id: NodeId; readonly name: string }[]
-  readonly isOutdated: (id: NodeId) => boolean
   readonly nowMs: () => number
   readonly newId: () => string
   readonly commitMarker: (key: string) => Promise<void>
@@ -63,7 +62,6 @@ export class Verifier implements Verification {
   }
 
   async #call(id: NodeId, name: string, verificationId: string): Promise<object> {
-    if (this.#context.isOutdated(id)) throw new Error('Its version of varve cannot compute a digest. Upgrade it.')
     return this.#context.calls.call(id, name, { run: verificationId })
   }
 

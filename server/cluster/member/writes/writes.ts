@@ -150,6 +150,11 @@ export class LeaderWrites {
     return this.#whenReady(() => this.#queue.decide(decision, false))
   }
 
+  /** Goes before the calls that wait for the raise of the cluster version. */
+  decideFirst<Result>(decision: Decision<Result>): Promise<Result> {
+    return this.#isClosing ? Promise.reject(new StoreError('NO_LEADER', stopping)) : this.#queue.decide(decision, false)
+  }
+
   roleChanged(role: Role): void {
     this.#databases.roleChanged()
     if (role !== 'leader') {

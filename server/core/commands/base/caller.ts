@@ -365,8 +365,6 @@ export interface Forwarding {
   isNeededFor(caller: Caller): boolean
   /** Returns one reply for each request, in order, unless `mayEndEarly` is set. Never rejects. */
   forward(requests: readonly CommandRequest[], caller: Caller, options?: ForwardOptions): Promise<readonly Reply[]>
-  /** False if the leader is known not to execute mixed groups (execute/mixed-groups.ts). */
-  readonly takesMixedGroups: boolean
   /**
    * Returns the replies to the first requests, which may be none. The others have not run. If the first reply is a refusal,
    * none has. With `isAtomic` it waits for a leader, as `forward` does. Never rejects.

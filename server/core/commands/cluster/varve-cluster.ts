@@ -154,16 +154,7 @@ const memberCommands: readonly Command[] = [
     serve: (caller, args) => {
       const words = args.map(String).join(' ').toUpperCase()
       if (args.length > 0 && words !== 'FORCE') return errorReply('syntax error')
-      return change(caller, async (control) => {
-        const { store } = caller.server
-        const isShard = store.shard?.ownership !== undefined
-        if (store.indexes.areUnmaintained)
-          await store.decide({
-            keys: [],
-            decide: ({ workspace }) => store.indexes.markUnmaintained(workspace, isShard)
-          })
-        await control.finalize(words === 'FORCE')
-      })
+      return change(caller, (control) => control.finalize(words === 'FORCE'))
     }
   }
 ]

@@ -63,23 +63,8 @@ describe('a write on a follower', () => {
     await expectReply(client, 'SET b 1 XX EX', '-ERR syntax error\r\n')
   })
 
-  test('is refused at once if it exceeds 64 MiB and the leader has an earlier release', async () => {
-    const { clock, group, leader, follower, connect } = await start()
-    group.formerReleases.add(leader)
-    const client = await connect(follower)
-    const value = Buffer.alloc(2 ** 20, 'v')
-    const pairs = Array.from({ length: 65 }, (_, i) => [`key${i}`, value]).flat()
-    client.send(Buffer.concat([respOf('MSET', ...pairs), respOf('QUIT')]))
-    const startMs = clock.dateMs()
-    expect(await client.rest()).toBe(
-      '-TOO_LARGE a follower forwards at most 67108864 bytes at once; send the request to the leader, or upgrade it\r\n+OK\r\n'
-    )
-    expect(clock.dateMs()).toBe(startMs)
-  })
-
-  test.each([false, true])('may have very many arguments; the leader has an earlier release: %s', async (isFormer) => {
-    const { group, leader, follower } = await start()
-    if (isFormer) group.formerReleases.add(leader)
+  test('may have very many arguments', async () => {
+    const { group, follower } = await start()
     const ask = await group.connect(follower)
     const elements = Array.from({ length: 20_000 }, (_, i) => i).join(' ')
     for (const line of ['MULTI', 'SELECT 1', `RPUSH list ${elements}`, 'LINDEX list -1']) await ask(line)

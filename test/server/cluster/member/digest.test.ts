@@ -2,21 +2,19 @@
 import { beforeAll, expect, test } from 'vitest'
 import { putFlags } from '../../../../lib/base/source.ts'
 import { type Batch, batchesOf } from '../../../../lib/member/member.ts'
-import { storedOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { digestOf } from '../../../../server/cluster/member/verification/digest.ts'
-import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 import { useMachineTime } from '../../../lib/support/machine.ts'
 import { at, enter, started } from '../../../lib/support/members.ts'
 
 beforeAll(useMachineTime)
 
-async function digestAfter(each: (batch: Batch) => void, version = 1): Promise<string> {
+async function digestAfter(each: (batch: Batch) => void): Promise<string> {
   const machine = await started()
   const member = await enter(machine)
   const entries = [at(1, 1, batchesOf(each, 1000))]
   await machine.run(member.database.prepareFormat(3))
   member.log.append(entries)
-  await machine.run(member.apply(entries, storedOf(emptyMembership, { members: [], version })))
+  await machine.run(member.apply(entries))
   const digest = await machine.run(digestOf(member, member.database.snapshot(), { entries: 0, check: () => {} }))
   await machine.run(member.close())
   machine.release()
@@ -40,12 +38,11 @@ test('it covers the kinds, values and expiry times of heads, and every byte of s
   expect(digests.size).toBe(writes.length)
 })
 
-test('it covers index entries from cluster version 5 on', async () => {
-  const digestWith = (key: string, version: number) =>
+test('it covers index entries', async () => {
+  const digestWith = (key: string) =>
     digestAfter((batch) => {
       batch.put(0, 'index:2', '{"space":"","spaceId":1,"name":"mail","fingerprint":""}')
       batch.put(2, 'term', key)
-    }, version)
-  expect(await digestWith('a', 4)).toBe(await digestWith('b', 4))
-  expect(await digestWith('a', 5)).not.toBe(await digestWith('b', 5))
+    })
+  expect(await digestWith('a')).not.toBe(await digestWith('b'))
 })

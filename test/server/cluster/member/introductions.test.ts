@@ -151,7 +151,7 @@ test.each<[string, Side, Side, 'accepts' | 'refuses' | 'stops']>([
   expect(judge.state.isStopped ? 'stops' : objection === undefined ? 'accepts' : 'refuses').toBe(outcome)
 })
 
-test('a missing or malformed introduction counts as that of an earlier version', () => {
+test('a missing or malformed introduction meets no objection', () => {
   const { introductions, identity } = sideOf(1, { history: old })
   for (const text of [undefined, '{', 'null', '{"incarnation":1,"term":1,"lastIndex":1,"history":[null],"reached":3}'])
     expect(introductions.objectionTo(identity, text)).toBeUndefined()

@@ -23,12 +23,11 @@ const storeOf = (id: number): ClusterMember => members.node(id).store as Cluster
 const stores = (): ClusterMember[] => members.nodes.flatMap(({ store }) => store ?? [])
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
-async function start(errors: number[], outdated: number[] = []): Promise<ClusterMember> {
+async function start(errors: number[]): Promise<ClusterMember> {
   nowMs = 0
   errorsMs = errors
   const wallMs = (id: number) => epochMs + nowMs + (errorsMs[id - 1] ?? 0)
   members = await Members.start(3, seedOf('log time'), { nowMs: () => nowMs, wallMs })
-  for (const id of outdated) members.outdated.add(id)
   await lead(1)
   await pass(500)
   return storeOf(1)
@@ -233,15 +232,4 @@ test('a wrong clock is reported once, and again when it is right', async () => {
       [2, undefined]
     ])
   }
-})
-
-test('entries expire on a member whose peers do not report their clocks, whether it leads or not', async () => {
-  const first = await start([0, 0, 0], [2, 3])
-  await lock(first, 3_000)
-  await pass(3_000)
-  expect(await lock(first, 1_000)).toBe(true)
-  await lead(2)
-  expect(await get(first)).toBe(true)
-  await pass(1_000)
-  expect(await get(first)).toBe(false)
 })

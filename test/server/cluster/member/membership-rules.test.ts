@@ -7,7 +7,7 @@ import { changeMembership, emptyMembership } from '../../../../server/cluster/ra
 
 const nodeOf = (id: number, name = String(id)) => ({ id, name, addresses: { peer: [`node${name}:1`], client: [] } })
 
-function situationOf({ voters = [1, 2, 3], offline = 0, version = 2 } = {}): rules.Situation {
+function situationOf({ voters = [1, 2, 3], offline = 0, version = 7 } = {}): rules.Situation {
   const memberList = memberListOf(
     storedOf({ ...emptyMembership, voters }, { version, members: voters.map((id) => nodeOf(id)) })
   )
@@ -17,7 +17,9 @@ function situationOf({ voters = [1, 2, 3], offline = 0, version = 2 } = {}): rul
     memberList,
     nowMs: 0,
     isOnline: (id) => id !== offline,
-    versionOf: () => newestClusterVersion
+    versionOf: () => newestClusterVersion,
+    releaseOf: () => '0.9.0',
+    isRefused: () => false
   }
 }
 
@@ -74,26 +76,22 @@ test('a removal must leave a majority online', () => {
   expect(() => rules.beginRemoval(situationOf({ voters: [1] }), '1')).toThrow('the only voter')
 })
 
-test('a cluster of version 1 changes no members', () => {
-  const old = situationOf({ version: 1, offline: 3 })
-  for (const change of [
-    () => rules.invite(old, request),
-    () => rules.beginRemoval(old, '3'),
-    () => rules.promote(old, '3')
-  ]) {
-    expect(change).toThrow('upgrade finalize')
-  }
-  expect(rules.admit(old, nodeOf(9, '3'))).toMatchObject({ kind: 'waiting' })
-})
-
 test('finalizing needs the newer varve on all members, except on offline ones if it is forced', () => {
-  const old = situationOf({ version: 1, offline: 3 })
-  expect(() => rules.finalize({ ...old, versionOf: () => 1 }, true)).toThrow('Member 2 runs an older varve')
+  const old = situationOf({ offline: 3 })
+  expect(() => rules.finalize({ ...old, versionOf: () => 7 }, true)).toThrow('Member 2 runs an older varve')
+  expect(() => rules.finalize({ ...old, isRefused: (id) => id === 3 }, true)).toThrow('Member 3 runs an older varve')
   expect(() => rules.finalize(old, false)).toThrow('Member 3 is offline')
   expect(rules.finalize(old, true).memberList.version).toBe(newestClusterVersion)
-  const second = situationOf({ version: 2 })
-  expect(() => rules.finalize({ ...second, versionOf: () => 2 }, true)).toThrow('Member 2 runs an older varve')
-  expect(rules.finalize(second, false).memberList.version).toBe(newestClusterVersion)
+  expect(rules.finalize(situationOf(), false).memberList.version).toBe(newestClusterVersion)
+})
+
+test.each([
+  [['0.10.0', '0.9.1', '0.10.0'], 2],
+  [['0.9.0', '0.9.0', '0.9.1'], 1],
+  [['1.0.0', '1.0.0', '0.12.3'], 3]
+])('finalizing tells the releases %j apart, although they have one cluster version', (releases, earlier) => {
+  const situation = { ...situationOf({ version: newestClusterVersion }), releaseOf: (id: number) => releases[id - 1] }
+  expect(() => rules.finalize(situation, true)).toThrow(`Member ${earlier} runs an older varve`)
 })
 
 test('once a member shows a third voter, any two voters are a majority for it', () => {

@@ -124,10 +124,10 @@ test('a leader stays with a slow link on which the reports of the followers are 
   isLate = carriesNext(members)
   const written = put(members, 1, 4_000)
   await members.pass(second)
-  for (const id of [2, 3]) members.outdated.add(id)
+  for (const id of [2, 3]) members.muted.add(id)
   await members.pass(4 * second)
   bytes = 1e6
-  members.outdated.clear()
+  members.muted.clear()
   await members.pass(second)
   isLate = () => false
   await written

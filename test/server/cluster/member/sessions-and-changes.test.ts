@@ -1,7 +1,6 @@
 // Tests client sessions and change feeds on members with real storage, through snapshots and changes of the leader.
 
 import { expect, test } from 'vitest'
-import type { ClusterView } from '../../../../server/base/topology/view.ts'
 import { Client } from '../../../../server/client/index.ts'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { idleMsMax } from '../../../../server/core/services/sessions/record.ts'
@@ -117,11 +116,9 @@ test('the next leader logs each expiry once, and none of an entry that was delet
   expect(await changesAt(leader, 3)).toEqual(await changesAt(other, 3))
 })
 
-test('expiries are logged only at cluster version 2, and then also those that were due before', async () => {
+test('an expiry is logged, and reaches the feed of another member', async () => {
   const { members, leader, other } = await start({ engine: { historyBytes: 2 ** 26, logExpiries: true } })
-  const view = { version: 1 }
-  for (const { store } of members.nodes) (store as ClusterMember).cluster = view as ClusterView
-  const keys = ['gone', 'replaced'].map((key) => Buffer.from(key))
+  const keys = [Buffer.from('gone')]
   await leader.decide({
     keys,
     decide: (batch) => {
@@ -131,12 +128,7 @@ test('expiries are logged only at cluster version 2, and then also those that we
   await members.pass(1)
   expect(await leader.getMany([Buffer.from('gone')])).toEqual([undefined])
   await members.pass(expiryTicks)
-  await leader.write([put('replaced')])
-  const puts = ['put gone', 'put replaced', 'put replaced']
-  expect(await linesAt(leader)).toEqual(puts)
-  view.version = 2
-  await members.pass(expiryTicks)
-  expect(await linesAt(other)).toEqual([...puts, 'expire gone'])
+  expect(await linesAt(other)).toEqual(['put gone', 'expire gone'])
 })
 
 test('with readFrom follower, a client reads its own writes, and uses the leader when no follower is left', async () => {

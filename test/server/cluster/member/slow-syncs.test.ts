@@ -207,16 +207,6 @@ describe('a leader', () => {
     expect(outcomes.filter((one) => one !== 'NOT_LEADER' && one !== 'written')).toEqual([])
   })
 
-  test('whose disk hangs hands over to a member that sends no reports', async () => {
-    const cluster = await Cluster.start(3)
-    await cluster.write(1)
-    cluster.members.outdated.add(2).add(3)
-    await cluster.members.pass(2 * ticksPerSecond)
-    cluster.disks = [hung]
-    expect((await cluster.write(3))[0]).toBe('OUTCOME_UNKNOWN')
-    expect(cluster.leaderId).not.toBe(1)
-  })
-
   test.each([
     ['the other disks are only a little better', [900, 600, 600], [900, 600, 600]],
     ['one of its syncs takes 1.5 s', [1_500], []],

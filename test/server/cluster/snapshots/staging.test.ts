@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { noop } from '../../../../lib/internal/base.ts'
 import { becomeMember, type Member, openMember } from '../../../../lib/member/member.ts'
 import { offerOf, Staging } from '../../../../server/cluster/snapshots/staging.ts'
 import { Chunks, readHead, snapshotBytes } from '../../../../server/cluster/snapshots/stream.ts'
@@ -32,21 +33,21 @@ test('a table that is damaged while later ones arrive fails the transfer, and is
   const [firstName = ''] = offerOf(version).keys()
   const staging = new Staging(target, join(directory.path, 'target'))
   async function* transfer(damages: boolean) {
-    yield first
+    yield* [Buffer.of(0, 0, 0, 0), first]
     if (!damages) return
     const bytes = Buffer.from(first)
     bytes.writeUInt8(bytes.readUInt8(bytes.length - 20) ^ 0xff, bytes.length - 20)
     writeFileSync(join(incoming, firstName), bytes)
-    yield second
+    yield* [Buffer.of(1, 0, 0, 0), second]
   }
 
-  const failed = staging.receive(version, await staging.prepare(offerOf(version)), new Chunks(transfer(true)))
+  const failed = staging.receive(version, await staging.prepare(offerOf(version)), new Chunks(transfer(true)), noop)
   await expect(failed).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
   expect(readdirSync(incoming)).not.toContain(firstName)
 
   const offsets = await staging.prepare(offerOf(version))
   expect(offsets).toEqual([0, second.length])
-  await target.install(await staging.receive(version, offsets, new Chunks(transfer(false))))
+  await target.install(await staging.receive(version, offsets, new Chunks(transfer(false)), noop))
   expect(await target.database.count()).toBe(2)
 })
 
@@ -63,8 +64,9 @@ test('the source reads no further than it has sent, and holds back the end of a 
   file.writeUInt8(file.readUInt8(1_000) ^ 0xff, 1_000)
   writeFileSync(path, file)
 
-  const bytes = new Chunks(snapshotBytes(source, version))
+  const bytes = new Chunks(snapshotBytes(source, version, { leader: 1, offsets: [] }))
   await readHead(bytes)
+  expect((await bytes.take(4)).readUInt32LE()).toBe(0)
   const half = file.length >> 1
   expect((await bytes.take(half)).equals(file.subarray(0, half))).toBe(true)
   await expect(bytes.take(file.length - half)).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
@@ -92,9 +94,11 @@ test.each([
     const all = new Chunks(snapshotBytes(source, version, { leader: 1, offsets }))
     await readHead(all)
     async function* cut() {
-      if (!(await all.isAtEnd())) yield await all.some(bytesMax)
+      if (await all.isAtEnd()) return
+      yield await all.take(4)
+      yield await all.some(bytesMax)
     }
-    return staging.receive(version, offsets, new Chunks(cut()))
+    return staging.receive(version, offsets, new Chunks(cut()), noop)
   }
 
   await expect(transfer(1_000)).rejects.toThrow('cut short')

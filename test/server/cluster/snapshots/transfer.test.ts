@@ -49,8 +49,6 @@ const freshWorld = () => ({
   isFollowerReady: false,
   receiverState: 'snapshot',
   roundTrips: new RoundTrips(),
-  isOutdated: false,
-  version: undefined as number | undefined,
   receiverKey: undefined as string | undefined,
   installed: [] as InstallSnapshot[],
   events: [] as SnapshotEvent[],
@@ -148,15 +146,13 @@ async function start(id: number): Promise<void> {
   member.keepFrom(1)
   const send = (to: number, message: Buffer) =>
     Boolean(setImmediate(() => nodes.get(to)?.dispatcher.dispatch(id, message)))
-  const isConnected = (to: number) => !world.isOutdated && to !== world.absent
+  const isConnected = (to: number) => to !== world.absent
   const dispatcher = new PeerDispatcher<number>()
   const calls = new PeerCalls({ dispatcher, ownId: id, newId: randomUUID, send, isConnected, after: clock.after })
   const counts = { sentBytes: 0, receivedBytes: 0 }
   const snapshots = new Snapshots({
     ...{ member, directory, calls, clock, counts, bytesPerSecond },
     store: storeOf(id, member),
-    isOutdated: () => world.isOutdated,
-    versionOf: () => world.version,
     onEvent: (event) => void world.events.push(event),
     send: transfer
   })
@@ -202,16 +198,6 @@ async function expectReceived(tables: number): Promise<void> {
   const valuesOf = async (id: number) => Buffer.concat(await node(id).member.database.values({ limit: tables }).all())
   expect(node(receiver).member.applied.index).toBe(tables)
   expect((await valuesOf(receiver)).equals(await valuesOf(leader))).toBe(true)
-}
-
-/** Leaves out of the answers to a member's offers what members up to varve 0.6.0 neither send nor read. */
-function withFixedOrder(id: number): void {
-  const { calls } = node(id)
-  const call = calls.call.bind(calls)
-  calls.call = async (to, name, fields) =>
-    name === 'snapshot.offer'
-      ? call(to, name, { ...fields, index: undefined }).then(({ offsets }) => ({ offsets }))
-      : call(to, name, fields)
 }
 
 const source = () => Database.componentsOf(node(leader).member.database)
@@ -295,12 +281,11 @@ test('tables that the receiver had already are not kept', async () => {
   await expectReceived(3)
 })
 
-test.each(['any', 'a fixed'])('a transfer in %s order gives way, and ends with newer tables', async (order) => {
-  if (order !== 'any') withFixedOrder(leader)
+test('a transfer gives way, and ends with newer tables', async () => {
   await node(leader).member.database.compact()
   for (const key of [3, 4, 5]) await rewrite(key)
   let chunks = 0
-  // In both orders, this is the table that is being read.
+  // This is the table that is being read.
   world.onChunk = () => ++chunks === 5 && rewrite(3).then(giveWay)
   await expect(send()).rejects.toThrow('room for writes')
   await node(leader).member.damageChecked()
@@ -518,18 +503,6 @@ test('no verification of a transfer waits for a compaction', async () => {
   for (const { mock } of spies) expect(new Set(mock.calls.map((call) => call[2]?.isUrgent))).toEqual(new Set([true]))
 })
 
-test('members of cluster version 6 continue a transfer without a request that they do not know', async () => {
-  Object.assign(world, { version: 6, isFollowerReady: true })
-  withFixedOrder(follower)
-  const spies = [leader, receiver].map((id) => vi.spyOn(node(id).calls, 'call'))
-  await interrupt()
-  await send()
-  await expectReceived(2)
-  expect(receivedTables()).toBeCloseTo(2, 1)
-  const names = new Set(spies.flatMap(({ mock }) => mock.calls.map(([, name]) => name)))
-  expect([...names].sort()).toEqual(['snapshot.send', 'snapshot.source', 'snapshot.state'])
-})
-
 test('a table that is damaged on its way is not installed, and is the only one that is sent again', async () => {
   world.midway = (chunk) => chunk.writeUInt8(chunk.readUInt8(9) ^ 1, 9)
   await expect(send()).rejects.toThrow()
@@ -583,12 +556,4 @@ test('the files of an abandoned transfer are removed', async () => {
 test('a third snapshot has to wait for one of the first two', async () => {
   for (const silent of [4, 5]) send(silent).catch(() => undefined)
   await expect(send()).rejects.toThrow('Other snapshots')
-})
-
-test('members that cannot resume exchange whole snapshots, without any other request', async () => {
-  Object.assign(world, { isOutdated: true, isFollowerReady: true })
-  await interrupt()
-  await send()
-  await expectReceived(2)
-  expect(receivedTables()).toBeGreaterThan(3)
 })

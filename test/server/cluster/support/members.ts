@@ -80,8 +80,8 @@ export class Members {
   /** What members have reported about damaged tables. */
   readonly damages: string[] = []
   readonly clockReports: { readonly by: NodeId; readonly of: NodeId; readonly offsetMs: number | undefined }[] = []
-  /** The members that exchange no peer messages, like those of an earlier version. */
-  readonly outdated = new Set<NodeId>()
+  /** The members that exchange no peer messages. */
+  readonly muted = new Set<NodeId>()
   /** How often a member has replaced its tables. */
   repaired = 0
   readonly #seed: number
@@ -275,10 +275,9 @@ export class Members {
       send: (messages) => this.#send(messages),
       sendSnapshot: (message) => this.#sendSnapshot(member, node, message),
       sendPeerMessage: (to, message) => {
-        if (this.#cut.has(`${id} ${to}`) || this.outdated.has(id) || this.outdated.has(to)) return
+        if (this.#cut.has(`${id} ${to}`) || this.muted.has(id) || this.muted.has(to)) return
         this.#travel(id, to, () => this.node(to).store?.peerDispatcher.dispatch(id, message))
       },
-      isOutdated: (peer) => this.outdated.has(peer),
       onClock: (of, offsetMs) => void this.clockReports.push({ by: id, of, offsetMs }),
       addressOf: this.#options.addressOf ?? ((member) => `member-${member}:6379`),
       nowMs: this.#options.nowMs ?? (() => this.#time.nowMs),

@@ -68,10 +68,6 @@ export class ServedMembers {
   readonly ports: number[]
   /** The directions in which the servers cannot send peer messages, as "from to". Raft's messages still pass. */
   readonly cutMessages = new Set<string>()
-  /** The members that the others take for varve 0.3.0. */
-  readonly formerReleases = new Set<NodeId>()
-  /** The highest cluster version of each member, as the others know it. By default they do not. */
-  readonly versions = new Map<NodeId, number>()
   /** As "from to": the first member sees a long message on its way to or from the second. */
   readonly transfers = new Set<string>()
   intercepts: Interceptor = () => false
@@ -195,14 +191,11 @@ export class ServedMembers {
       status: () => store.raftStatus,
       applied: () => store.status().commitIndex,
       isConnected,
-      versionOf: (peer) => this.versions.get(peer),
       lastLeader: () => store.leadership.lastLeader,
       clock,
       tls,
       successors: () => store.successors(),
       transfer: (to) => store.handover.begin(to),
-      takesLongMessages: (peer) => !this.formerReleases.has(peer),
-      takesMixedGroups: (peer) => !this.formerReleases.has(peer),
       isTransferring: (peer) => this.transfers.has(`${id} ${peer}`),
       sendPeerMessage: (to, message) => {
         if (!isConnected(to) || this.cutMessages.has(`${id} ${to}`)) return false

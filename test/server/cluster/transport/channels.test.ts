@@ -47,7 +47,7 @@ async function barePeer(onBytes: (bytes: Buffer, channel: Channel, socket: Socke
       reader.push(bytes.subarray(magic.length), (kind, payload) => {
         expect(kind).toBe(frameKinds.hello)
         channel = readHello(new ByteReader(payload)).channel
-        const welcome = welcomeFrame({ protocol: 1, features: 0, identity: identityOf(member) })
+        const welcome = welcomeFrame({ protocol: 1, features: ownVersions.features, identity: identityOf(member) })
         socket.write(Buffer.concat([magic, ...welcome.parts]))
       })
     })

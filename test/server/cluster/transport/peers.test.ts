@@ -148,7 +148,7 @@ describe('the handshake', () => {
 
 /** Member 2, made of plain sockets: it accepts every handshake and then sends nothing. */
 async function welcomingPeer(sockets: Socket[]): Promise<Opened['member']> {
-  const welcome = welcomeFrame({ protocol: 1, features: 0, identity: identityOf(memberOf(2, 'b')) })
+  const welcome = welcomeFrame({ protocol: 1, features: ownVersions.features, identity: identityOf(memberOf(2, 'b')) })
   const port = await bareServer((socket) => {
     sockets.push(socket)
     socket.once('data', () => socket.write(Buffer.concat([magic, ...welcome.parts])))
@@ -188,7 +188,7 @@ describe('a lost peer', () => {
     const member = memberOf(2, 'b')
     const welcome = Buffer.concat([
       magic,
-      ...welcomeFrame({ protocol: 1, features: 0, identity: identityOf(member) }).parts
+      ...welcomeFrame({ protocol: 1, features: ownVersions.features, identity: identityOf(member) }).parts
     ])
     const script = `
       const server = require('node:net').createServer((socket) => {
@@ -327,20 +327,13 @@ describe('reconnecting', () => {
     await seen.until(() => greeted.length === 2)
     clock.advance(4_000)
     expect(transport.status().get(2)?.log.state).toBe('dialling')
-    const welcome = welcomeFrame({ protocol: 1, features: 0, identity: identityOf(memberOf(2, 'b')) })
+    const welcome = welcomeFrame({
+      protocol: 1,
+      features: ownVersions.features,
+      identity: identityOf(memberOf(2, 'b'))
+    })
     for (const socket of greeted) socket.write(Buffer.concat([magic, ...welcome.parts]))
     await seen.until(() => transport.status().get(2)?.log.state === 'ready')
-  })
-
-  test('a member below the cluster version is not dialled successfully', async () => {
-    const welcome = welcomeFrame({ protocol: 1, features: 1, identity: identityOf(memberOf(2, 'b')) })
-    const port = await bareServer((socket) =>
-      socket.once('data', () => socket.write(Buffer.concat([magic, ...welcome.parts])))
-    )
-    const { transport, seen, member } = await transportOf(1, 'a', { clock: new HandClock() })
-    transport.become(identityOf(member), [member, memberOf(2, 'b', port)], 3)
-    await seen.until(() => transport.status().get(2)?.log.fault !== undefined)
-    expect(transport.status().get(2)?.log.fault).toContain('The cluster has version 3. Upgrade varve on node "b".')
   })
 
   test('a silent connection is closed, but not after this process itself was blocked', async () => {
@@ -352,7 +345,11 @@ describe('reconnecting', () => {
       const reader = new FrameReader(2 ** 16)
       let isOpen = false
       socket.on('data', (bytes) => {
-        const welcome = welcomeFrame({ protocol: 1, features: 0, identity: identityOf(memberOf(2, 'b')) })
+        const welcome = welcomeFrame({
+          protocol: 1,
+          features: ownVersions.features,
+          identity: identityOf(memberOf(2, 'b'))
+        })
         if (!isOpen) socket.write(Buffer.concat([magic, ...welcome.parts]))
         reader.push(isOpen ? bytes : bytes.subarray(magic.length), (kind) => {
           if (kind === frameKinds.ping || kind === frameKinds.bye) said++

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { StoreError } from '../../../../server/core/store/store.ts'
 import { ServedMembers } from '../../cluster/support/served-members.ts'
-import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
+import { startCluster } from '../../cluster/support/steered-cluster.ts'
 import { askLines, peerAt } from '../../support/ask.ts'
 import { turns } from '../../support/turns.ts'
 
@@ -132,18 +132,6 @@ test('a member that refuses writes as a follower answers the reads between them'
   await ask('READWRITE')
   const moved = expect.stringMatching(/^-MOVED/)
   expect(await ask('GET a', 'SET a 1', 'GET a', 'DEL a', 'GET a')).toEqual(['$3 old', moved, '$3 old', moved, '$3 old'])
-})
-
-test('a leader of an earlier release gets no mixed group', async () => {
-  const { group, ask } = await start(2)
-  await lead(group, 3)
-  group.formerReleases.add(3)
-  let messages = 0
-  group.intercepts = ({ kind }) => {
-    if (kind === 'forward') messages++
-    return false
-  }
-  expect([await ask(...counting(5)), messages]).toEqual([counts(0, 5), 10])
 })
 
 test('local reads stay local', async () => {

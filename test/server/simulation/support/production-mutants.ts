@@ -110,8 +110,13 @@ export const productionMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'server/cluster/member/time/log-time.ts',
-        find: 'if (isOutdated(leadership.leader)) storage',
-        replace: 'storage'
+        find: 'let untilMs = 0',
+        replace: 'let untilMs = (storage as any).reach(nowMs) ?? 0'
+      },
+      {
+        file: 'lib/member/member.ts',
+        find: 'wallMs(): number {',
+        replace: 'reach(timeMs: number): void { this.#components.time.reach(timeMs) }\n wallMs(): number {'
       }
     ]
   },

@@ -1,0 +1,90 @@
+// A cluster whose stored version is below 7 raises it by itself, before it serves.
+import { expect, test, vi } from 'vitest'
+import { newestClusterVersion } from '../../../../lib/base/features.ts'
+import { MembershipChanges } from '../../../../server/cluster/member/membership/changes.ts'
+import type { Answered } from '../../../../server/cluster/member/membership/discovery.ts'
+import { checkedVersion } from '../../../../server/cluster/member/membership/earlier-cluster.ts'
+import { type ListedMember, memberListOf } from '../../../../server/cluster/member/membership/member-list.ts'
+import { outdatedFault, TransportFault } from '../../../../server/cluster/transport/fault.ts'
+import { Site } from '../support/site.ts'
+import { planCluster } from '../support/stored-versions.ts'
+import { identityOf, memberOf } from '../support/transports.ts'
+
+async function siteOf(version: number, numbers = [1, 2, 3]): Promise<Site> {
+  const site = await Site.empty()
+  const founders = numbers.map((n) => ({ directory: site.directory(n), peerPort: site.ports[n] as number }))
+  await planCluster(version, founders)
+  return site
+}
+
+test.each([1, 2, 3, 4, 5, 6])('version %i becomes 7 although the members start one after another', async (version) => {
+  const site = await siteOf(version)
+  expect((await site.start(3)).view.version).toBe(version)
+  await site.start(1)
+  await site.put('key', 'value')
+  await site.start(2)
+  for (const n of [1, 2, 3]) expect([await site.get(n, 'key'), site.node(n).view.version]).toEqual(['value', 7])
+  expect(site.said.filter((line) => line.includes('finalize'))).toEqual([])
+})
+
+test('a single member raises its version, admits a new node, and is finalized only on request', async () => {
+  const site = await siteOf(1, [1])
+  await site.start(1, { peers: [] })
+  await site.start(2, await site.invite(2))
+  await site.voters(1, 2)
+  expect([1, 2].map((n) => site.node(n).view.version)).toEqual([7, 7])
+  await site.change((control) => control.finalize(false))
+  await site.until(() => [1, 2].every((n) => site.node(n).view.version === newestClusterVersion))
+})
+
+test('writes, reads and finalize wait for the raise, which the next leader repeats', async () => {
+  const site = await siteOf(4)
+  const raising = vi.spyOn(MembershipChanges.prototype, 'raiseVersion').mockRejectedValue(new Error('Not yet.'))
+  await site.startAll(1, 2, 3)
+  const versionAfter = async (work: Promise<unknown>, n: number) => work.then(() => site.node(n).view.version)
+  const leader = await site.atLeader(async ({ view }) => Number(view.ownId))
+  const key = Buffer.from('key')
+  const { store, view } = site.node(leader)
+  const early = Promise.allSettled([store.write([{ type: 'put', key, value: key }]), view.membership?.finalize(true)])
+  const others = [1, 2, 3].filter((n) => n !== leader)
+  const reads = others.map((n) => versionAfter(site.get(n, 'key'), n))
+  const attempts = raising.mock.calls.length
+  await site.until(() => raising.mock.calls.length > attempts + 10)
+  await site.stop(leader)
+  raising.mockRestore()
+  expect((await early).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
+  expect(await Promise.all(reads)).toEqual([7, 7])
+  expect(await site.get(others[0] as number, 'key')).toBeUndefined()
+})
+
+const members = (count: number): ListedMember[] =>
+  Array.from({ length: count }, (_, at) => memberOf(at + 1, `${at + 1}`))
+const known = { ...memberListOf(undefined), version: 6, members: members(3) }
+const peerOf = (id: number, clusterId?: string) => identityOf(memberOf(id, `${id}`), clusterId)
+const earlier = (id: number, roster = known): Answered => ({ peer: peerOf(id), version: 7, roster })
+const tooOld = (id: number) => outdatedFault(peerOf(id), 'Too old.')
+
+test.each([
+  ['two members of 0.8.0', known, [earlier(2), earlier(3)], 'members "2", "3" run'],
+  ['two members of 0.6.0', known, [tooOld(2), tooOld(3)], 'members "2", "3" run'],
+  [
+    'its only other voter',
+    { ...known, members: members(2) },
+    [earlier(2, { ...known, members: members(2) })],
+    '"2" runs'
+  ]
+])('a member ends beside %s', (_, list, outcomes, names) => {
+  expect(() => checkedVersion('cluster', list, outcomes)).toThrow(
+    new RegExp(`has version 6, and .*${names} an earlier release.* on 0.8.0 .*upgrade finalize`)
+  )
+})
+
+test.each([
+  ['a cluster that was finalized meanwhile', [earlier(2), earlier(3, { ...known, index: 9, version: 7 })], 7],
+  ['one member of 0.8.0 with two addresses', [earlier(2), earlier(2), new TransportFault('UNREACHABLE', 'Down.')], 6],
+  ['an upgraded member', [earlier(2), { ...earlier(3), version: newestClusterVersion }], 6],
+  ['a member that is opening its database', [earlier(2), { peer: peerOf(3), version: 7 }], 6],
+  ['another cluster', [2, 3].map((id) => ({ ...earlier(id), peer: peerOf(id, 'other') })), 6]
+])('a member continues beside %s', (_, outcomes, version) => {
+  expect(checkedVersion('cluster', known, outcomes)).toBe(version)
+})
