@@ -1,4 +1,5 @@
 // This release beside 0.8.0: a running cluster whose version is below 7, and the refusals of `finalize`.
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { newestClusterVersion } from '../../../lib/base/features.ts'
@@ -68,16 +69,16 @@ test('a member that has started alone ends when the others return on 0.8.0, and 
   await using _ = cluster
   const [first, second, third] = nodes
   for (const node of [third, second, first]) await cluster.kill(node)
-  await cluster.restart(third)
+  const ended = expect(cluster.restart(third)).rejects.toThrow(advice)
+  await expect.poll(() => third.process.output, patiently).toContain('a member of the cluster')
   await Promise.all([first, second].map((node) => cluster.restart(node, released)))
-  expect(await say(first, 'SET c 3')).toBe('OK')
-  await expect(third.process.printed(/^never$/)).rejects.toThrow(advice)
-  const { term } = await stateAt(first)
-  await Promise.all([first, second].map((node) => cluster.end(node, 'SIGTERM')))
+  expect(await say(first, 'SET c written-later')).toBe('OK')
+  await ended
+  const holds = ({ directory }: Node): boolean =>
+    Object.keys(hashesOf({ directory })).some((name) => readFileSync(join(directory, name)).includes('written-later'))
+  expect([holds(first), holds(third)]).toEqual([true, false])
   await cluster.restart(third, released)
-  expect((await stateAt(third)).term).toBeLessThan(term)
-  await cluster.restart(first, released)
-  expect([await say(third, 'GET c'), (await stateAt(third)).version]).toEqual(['3', 4])
+  expect([await say(third, 'GET c'), (await stateAt(third)).version]).toEqual(['written-later', 4])
 })
 
 test('an upgraded majority raises the version and builds the index again, and a member of 0.8.0 follows', async () => {
@@ -85,11 +86,9 @@ test('an upgraded majority raises the version and builds the index again, and a 
   await using _ = cluster
   const [first, second, third] = nodes
   await Promise.all([first, second].map((node) => cluster.end(node, 'SIGKILL')))
-  await cluster.restart(first)
-  await expect
-    .poll(async () => (await command(first, 'status')).stdout, patiently)
-    .toContain('has version 4, so node "3" cannot take part')
-  await cluster.restart(second)
+  const serving = cluster.restart(first)
+  await expect.poll(() => first.process.output, patiently).toMatch(/has version 4, so node \W+3\W+ cannot take part/)
+  await Promise.all([serving, cluster.restart(second)])
   for (const node of nodes) {
     await expect.poll(async () => (await stateAt(node)).version, patiently).toBe(7)
     expect([await say(node, 'VARVE.COUNT WHERE n = 2'), await say(node, 'VARVE.COUNT WHERE n = 1')]).toEqual(['2', '0'])

@@ -31,7 +31,6 @@ export interface CrossSlotReport {
   /** Changes whenever the counts begin at 0. */
   readonly id: string
   readonly commands: readonly CrossSlotCount[]
-  /** varve 0.3.0 does not report them. */
   readonly uniqueIndexes?: readonly UniqueIndex[]
 }
 

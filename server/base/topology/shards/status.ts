@@ -23,7 +23,7 @@ export interface ShardStatus {
   readonly reason?: string | undefined
   /** The ids of the shards that its leader does not reach. */
   readonly unreachableIds?: readonly string[] | undefined
-  /** That of its members, as its leader sees them. A shard of varve 0.5.0 or earlier has none. */
+  /** That of its members, as its leader sees them. */
   readonly health?: Assessment | undefined
   /** In all databases. Large numbers are estimates. */
   readonly keys?: number | undefined

@@ -64,9 +64,8 @@ export class EarlierCluster {
 
   /** Resolves with the newest known cluster version. Rejects if this member has to end. */
   async check(): Promise<number> {
-    const { identity, transport, metadata } = this.#context
-    const { known, bootstrap } = metadata.state
-    const list = known?.roster ?? { index: 0, version: metadata.clusterVersion, members: bootstrap?.plan.members ?? [] }
+    const { identity, transport } = this.#context
+    const list = this.#knownList()
     if (list.version >= oldestServedVersion) return list.version
     const outcomes = await Promise.all(this.#addressesIn(list).map((address) => discover(transport, address, {})))
     return checkedVersion(identity.clusterId, list, outcomes)
@@ -81,6 +80,15 @@ export class EarlierCluster {
 
   close(): void {
     this.#closing.abort()
+  }
+
+  /** A member of the first release, or one that has never run, has only the plan of its bootstrap. */
+  #knownList(): KnownList {
+    const { identity, metadata } = this.#context
+    const { known, bootstrap } = metadata.state
+    if (known?.clusterId === identity.clusterId) return known.roster
+    const plan = bootstrap?.plan.clusterId === identity.clusterId ? bootstrap.plan : undefined
+    return { index: 0, version: plan?.version ?? 1, members: plan?.members ?? [] }
   }
 
   /** As in contacts.ts, a node that has moved may be a copy, and leaves the original alone. */

@@ -1,14 +1,17 @@
 // A cluster whose stored version is below 7 raises it by itself, before it serves.
 import { expect, test, vi } from 'vitest'
 import { newestClusterVersion } from '../../../../lib/base/features.ts'
+import { findingsOf } from '../../../../server/base/topology/health/findings.ts'
+import type { ClusterMember } from '../../../../server/base/topology/view.ts'
 import { MembershipChanges } from '../../../../server/cluster/member/membership/changes.ts'
 import type { Answered } from '../../../../server/cluster/member/membership/discovery.ts'
 import { checkedVersion } from '../../../../server/cluster/member/membership/earlier-cluster.ts'
 import { type ListedMember, memberListOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { outdatedFault, TransportFault } from '../../../../server/cluster/transport/fault.ts'
+import { ownVersions } from '../../../../server/cluster/transport/handshake.ts'
 import { Site } from '../support/site.ts'
 import { planCluster } from '../support/stored-versions.ts'
-import { identityOf, memberOf } from '../support/transports.ts'
+import { identityOf, memberOf, transportOf } from '../support/transports.ts'
 
 async function siteOf(version: number, numbers = [1, 2, 3]): Promise<Site> {
   const site = await Site.empty()
@@ -37,6 +40,16 @@ test('a single member raises its version, admits a new node, and is finalized on
   await site.until(() => [1, 2].every((n) => site.node(n).view.version === newestClusterVersion))
 })
 
+test('a new cluster from the copy of a raised member has the newest one', async () => {
+  const old = await siteOf(4, [1])
+  const { store } = await old.start(1, { peers: [] })
+  await old.put('key', 'value')
+  const site = await Site.empty()
+  await store.database.checkpoint(site.directory(1))
+  await site.startAll(1, 2, 3)
+  expect([await site.get(3, 'key'), site.node(3).view.version]).toEqual(['value', newestClusterVersion])
+})
+
 test('writes, reads and finalize wait for the raise, which the next leader repeats', async () => {
   const site = await siteOf(4)
   const raising = vi.spyOn(MembershipChanges.prototype, 'raiseVersion').mockRejectedValue(new Error('Not yet.'))
@@ -55,6 +68,29 @@ test('writes, reads and finalize wait for the raise, which the next leader repea
   expect((await early).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
   expect(await Promise.all(reads)).toEqual([7, 7])
   expect(await site.get(others[0] as number, 'key')).toBeUndefined()
+})
+
+test('a member of 0.6.0 shows in the health, and prevents even a forced finalize', async () => {
+  const site = await siteOf(7)
+  await site.startAll(1, 2, 3)
+  await site.put('key', 'value')
+  await site.stop(3)
+  const { view } = site.node(1)
+  const listen = { host: '127.0.0.1', port: site.ports[3] as number }
+  const { transport, member } = await transportOf(3, '3', { listen, versions: { ...ownVersions, features: 0x1_003f } })
+  transport.become(identityOf(member, view.clusterId), members(3))
+  await site.until(() =>
+    [1, 2].every((n) => site.node(n).view.peers.some(({ versionFault }) => versionFault !== undefined))
+  )
+  expect(findingsOf({ view, conditionOf: () => undefined }, view.members[2] as ClusterMember)).toMatchObject([
+    { kind: 'offline', text: expect.stringContaining('Node "3" runs varve 0.6.0 or earlier') }
+  ])
+  await expect(site.change((control) => control.finalize(true))).rejects.toThrow('Member 3 runs an older varve')
+  await transport.close()
+  await site.until(() =>
+    [1, 2].every((n) => site.node(n).view.peers.every(({ versionFault }) => versionFault === undefined))
+  )
+  await site.change((control) => control.finalize(true))
 })
 
 const members = (count: number): ListedMember[] =>

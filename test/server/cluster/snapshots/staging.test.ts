@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { noop } from '../../../../lib/internal/base.ts'
+
 import { becomeMember, type Member, openMember } from '../../../../lib/member/member.ts'
 import { offerOf, Staging } from '../../../../server/cluster/snapshots/staging.ts'
 import { Chunks, readHead, snapshotBytes } from '../../../../server/cluster/snapshots/stream.ts'
@@ -41,13 +41,13 @@ test('a table that is damaged while later ones arrive fails the transfer, and is
     yield* [Buffer.of(1, 0, 0, 0), second]
   }
 
-  const failed = staging.receive(version, await staging.prepare(offerOf(version)), new Chunks(transfer(true)), noop)
+  const failed = staging.receive(version, await staging.prepare(offerOf(version)), new Chunks(transfer(true)), () => {})
   await expect(failed).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
   expect(readdirSync(incoming)).not.toContain(firstName)
 
   const offsets = await staging.prepare(offerOf(version))
   expect(offsets).toEqual([0, second.length])
-  await target.install(await staging.receive(version, offsets, new Chunks(transfer(false)), noop))
+  await target.install(await staging.receive(version, offsets, new Chunks(transfer(false)), () => {}))
   expect(await target.database.count()).toBe(2)
 })
 
@@ -98,7 +98,7 @@ test.each([
       yield await all.take(4)
       yield await all.some(bytesMax)
     }
-    return staging.receive(version, offsets, new Chunks(cut()), noop)
+    return staging.receive(version, offsets, new Chunks(cut()), () => {})
   }
 
   await expect(transfer(1_000)).rejects.toThrow('cut short')
