@@ -94,8 +94,8 @@ export const productionMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'server/cluster/member/time/peer-clocks.ts',
-        find: 'this.#majority(voters, (id) => id)',
-        replace: 'this.#majority(voters, () => this.#ownId)'
+        find: 'Interval => this.#readings.get(id)',
+        replace: 'Interval => this.#readings.get(this.#ownId)'
       }
     ]
   },
@@ -394,7 +394,7 @@ export const lastingMutants: readonly Mutant[] = [
     name: 'lets any member continue an interrupted snapshot',
     seedClass: 'interruptions',
     edits: [
-      { file: 'server/cluster/snapshots/sources.ts', find: 'if (tables.length === 0) return 0', replace: 'return 0' }
+      { file: 'server/cluster/snapshots/sources.ts', find: 'tables.length === 0) return 0', replace: 'true) return 0' }
     ]
   },
   {
