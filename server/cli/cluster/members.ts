@@ -2,7 +2,6 @@
 // so the commands can be interrupted while they show its progress.
 import { Command } from 'commander'
 import { newestClusterVersion } from '../../../lib/internal/base.ts'
-import { oldestServedVersion } from '../../base/topology/served-version.ts'
 import { addClientFlags, type ClientFlags } from '../../tooling/connection/address.ts'
 import type { ClusterState, MemberState } from '../../tooling/connection/cluster-state.ts'
 import { Leader } from '../../tooling/connection/leader.ts'
@@ -134,7 +133,7 @@ async function finalize(flags: ClientFlags & { readonly force?: boolean }): Prom
   const before = await leader.state()
   const known = before.members.find(({ name }) => name === before.member)?.version ?? 1
   // A leader of the release before cannot see that it is outdated. It may only take the step that an upgrade needs first.
-  if (known < oldestServedVersion || (known < newestClusterVersion && known === before.version))
+  if (known < newestClusterVersion && known === before.version)
     throw exit(exitCodes.failed, `Member ${before.member} runs an older varve. Upgrade it first.`)
   await leader.call('FINALIZE', ...(flags.force ? ['FORCE'] : []))
   const { version } = await leader.state()

@@ -1,6 +1,6 @@
 // PeerHandshakes: the versions and addresses from the handshakes of peers, and the refusals that follow from them.
 import { newestClusterVersion } from '../../../lib/internal/base.ts'
-import { oldestServedVersion } from '../../base/topology/served-version.ts'
+import { oldestServedVersion } from '../../base/peers/served-version.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { Accepted } from './acceptor.ts'
 import { type Channel, isForMembers } from './channels.ts'
@@ -51,7 +51,8 @@ export class PeerHandshakes {
     if (isTooOld(handshake))
       return `Node ${node} runs varve 0.6.0 or earlier, which this release refuses. Upgrade all members to 0.8.0 first, ${together}`
     if (!isForMembers(channel)) return undefined
-    const [version, known] = [this.#clusterVersion, versionIn(handshake)]
+    const version = this.#clusterVersion
+    const known = versionIn(handshake)
     // A member that was offline during a forced upgrade must not receive records.
     if (known < version) return `The cluster has version ${version}. Upgrade varve on node ${node}.`
     // As the leader, it would serve clients without raising the version (member/membership/version-raise.ts).

@@ -2,9 +2,9 @@
 // the member list, so the next leader continues where this one stops.
 
 import type { Member } from '../../../../lib/internal/member.ts'
+import { oldestServedVersion } from '../../../base/peers/served-version.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import { ChangeRefused, type InvitationRequest, type MembershipControl } from '../../../base/topology/membership.ts'
-import { oldestServedVersion } from '../../../base/topology/served-version.ts'
 import { StoreError } from '../../../core/store/store.ts'
 import { isJoint } from '../../raft/membership.ts'
 import type { Entry, LogIndex, NodeId } from '../../raft/types.ts'

@@ -8,7 +8,7 @@
 //    run this release (version-raise.ts), and the members of the release before follow them.
 
 import { type Clock, newestClusterVersion, sleep } from '../../../../lib/internal/base.ts'
-import { oldestServedVersion } from '../../../base/topology/served-version.ts'
+import { oldestServedVersion } from '../../../base/peers/served-version.ts'
 import type { TransportFault } from '../../transport/fault.ts'
 import type { ExpectedPeer, Identity } from '../../transport/identity.ts'
 import type { Transport } from '../../transport/transport.ts'

@@ -10,7 +10,7 @@ import { type Clock, newestClusterVersion, sleep } from '../../../../lib/interna
 import { becomeMember, type MemberOptions } from '../../../../lib/internal/member.ts'
 import { lookupAdvice, lookupVerb } from '../../../../lib/internal/names.ts'
 import { freeBytesAt } from '../../../base/files/free-bytes.ts'
-import { oldestServedVersion } from '../../../base/topology/served-version.ts'
+import { oldestServedVersion } from '../../../base/peers/served-version.ts'
 import { emptyMembership } from '../../raft/membership.ts'
 import { none } from '../../raft/types.ts'
 import type { OnStatement } from '../../transport/exchange.ts'

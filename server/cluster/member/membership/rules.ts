@@ -6,8 +6,8 @@
 // vote is not needed, and it can stop.
 import { createHash } from 'node:crypto'
 import { newestClusterVersion } from '../../../../lib/internal/base.ts'
+import { oldestServedVersion } from '../../../base/peers/served-version.ts'
 import { ChangeRefused, type InvitationRequest } from '../../../base/topology/membership.ts'
-import { oldestServedVersion } from '../../../base/topology/served-version.ts'
 import type { NodeId, PeerChange } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
 import type { ListedMember, MemberList } from './member-list.ts'

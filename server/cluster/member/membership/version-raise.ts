@@ -10,7 +10,7 @@
 
 import { features, supports } from '../../../../lib/internal/base.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
-import { oldestServedVersion } from '../../../base/topology/served-version.ts'
+import { oldestServedVersion } from '../../../base/peers/served-version.ts'
 import type { Leadership } from '../leadership.ts'
 import type { MembershipChanges } from './changes.ts'
 import { memberListOf } from './member-list.ts'
