@@ -71,8 +71,8 @@ export const turnMutants: readonly Mutant[] = [
   mutant(
     'publishes the messages of a transaction after its commit',
     'execute/transaction.ts',
-    'publishes = true',
-    'publishes = false'
+    'else reply = yield* retrying(db, () => publish(db, request))',
+    ''
   ),
   mutant(
     'has no atomic sections',
