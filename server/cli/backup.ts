@@ -53,7 +53,6 @@ export const backupCommand = (): Command =>
     )
     .argument('[dir]', 'data directory, whose server may be running (default: the server writes to its backup.dir)')
     .argument('[dest|bucket]', 'backup directory, which is created if it does not exist, or s3://bucket/prefix')
-    .option('--online', 'has no effect, because a running server is detected')
     .option('--archive', 'make a base backup in the archive of the server, or of the processes that share dir')
     .addOption(
       new Option(

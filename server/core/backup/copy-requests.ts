@@ -1,5 +1,5 @@
 // Lets another process copy the data directory of a running server. It asks the server to pin its tables through files
-// in the folder `requests` of that directory, which exists while a server runs:
+// in the folder `requests` of that directory, which exists while a server runs. An id begins with `pin-`:
 //
 //   <id>.request   created by the process, which touches it regularly and removes it when it has made its copy
 //   <id>/          the outline of the pinned version (lib/database/served-copies.ts)
@@ -7,12 +7,9 @@
 //
 // So the permission to write the directory takes the place of a login, the two processes need no common network, and
 // the server never writes to a path that another process has chosen.
-//
-// Versions up to 0.6.0 neither send nor know ids that begin with `pin-`. If either side has such a version, `<id>/` is a
-// checkpoint. Its hard links keep all tables until the end.
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { copyFile, mkdir, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, noop, onAbort } from '../../../lib/internal/base.ts'
@@ -146,8 +143,9 @@ class Answers {
     try {
       this.#unpin(id)
       await remove(path)
+      if (!id.startsWith(pinPrefix)) throw new Error('The request has an unknown form. Upgrade the command varve.')
       await this.#source.catchUp()
-      await (id.startsWith(pinPrefix) ? this.#pin(id, path) : this.#checkpoint(path))
+      await this.#pin(id, path)
     } catch (error) {
       fault = messageOf(error)
     }
@@ -159,16 +157,6 @@ class Answers {
     this.#pins.set(id, pin)
     await pin.begin(await this.#source.shardFolder?.())
   }
-
-  async #checkpoint(path: string): Promise<void> {
-    const { database } = this.#source
-    await database.checkpoint(path, { signal: this.#signal })
-    // A backup names the database that it was made of.
-    await copyFile(join(database.path, 'IDENTITY'), join(path, 'IDENTITY'))
-    // It may also be plain beside encrypted ones, if that database was decrypted.
-    const decrypted = join(database.path, 'DECRYPTED')
-    if (existsSync(decrypted)) await copyFile(decrypted, join(path, 'DECRYPTED'))
-  }
 }
 
 /** Whether the process that has locked this directory is a server. After a crash of a server this may be wrong. */
@@ -177,9 +165,10 @@ export const takesRequests = (dataDir: string): boolean => existsSync(folderOf(d
 export class RequestError extends Error {}
 
 /** What a server provides for a copy. `nextPin` begins with the first pin, and then asks for newer ones. */
-export type Provided =
-  | { readonly checkpoint: string }
-  | { readonly folder: string | undefined; readonly nextPin: () => Promise<RequestedPin> }
+export interface Provided {
+  readonly folder: string | undefined
+  readonly nextPin: () => Promise<RequestedPin>
+}
 
 /** Rejects with a RequestError if the server provides nothing. */
 export async function withRequests<Result>(
@@ -188,7 +177,7 @@ export async function withRequests<Result>(
   use: (provided: Provided) => Promise<Result>
 ): Promise<Result> {
   const ends: (() => Promise<void>)[] = []
-  const ask = async (): Promise<RequestedPin | string> => {
+  const ask = async (): Promise<RequestedPin> => {
     if (!takesRequests(dataDir)) throw new RequestError(`The server of ${dataDir} has stopped. Make the copy again.`)
     const path = join(folderOf(dataDir), pinPrefix + randomUUID())
     const request = `${path}.request`
@@ -197,15 +186,13 @@ export async function withRequests<Result>(
     ends.push(end)
     await writeFile(request, '', { flag: 'wx' })
     await awaitAnswer(dataDir, path, signal)
-    return existsSync(`${path}.state`) ? requestedPin(path, () => void end().catch(noop)) : path
+    return requestedPin(path, () => void end().catch(noop))
   }
   try {
     const first = await ask()
-    if (typeof first === 'string') return await use({ checkpoint: first })
     let count = 0
     const nextPin = async (): Promise<RequestedPin> => {
       const pin = ++count === 1 ? first : await ask()
-      if (typeof pin === 'string') throw new RequestError(`The server of ${dataDir} has changed. Make the copy again.`)
       if (pin.folder !== first.folder) throw new RequestError(changedShardText)
       return pin
     }

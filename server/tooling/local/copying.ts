@@ -68,15 +68,14 @@ export function copyingFromServed<Result>(
       throw error
     })
     if (db !== undefined) return await work(db, options)
-    const workAt = async (path: string): Promise<Result> => {
-      const key = await keyFor(path)
-      const record = await recordAt(path, key)
-      return withCopiesOf(path, (copies) => work(copies, options, record && folderOfShard(record)), key)
+    if (isMember) {
+      return await withStoppedMember(dir, async (path) => {
+        const key = await keyFor(path)
+        const record = await recordAt(path, key)
+        return withCopiesOf(path, (copies) => work(copies, options, record && folderOfShard(record)), key)
+      })
     }
-    if (isMember) return await withStoppedMember(dir, workAt)
-    return await withRequests(dir, options.signal, async (provided) => {
-      if ('checkpoint' in provided) return workAt(provided.checkpoint)
-      const { nextPin, folder } = provided
+    return await withRequests(dir, options.signal, async ({ nextPin, folder }) => {
       return withServedCopies(dir, nextPin, (copies) => work(copies, options, folder), await keyFor(dir))
     }).catch((error: unknown) => {
       throw error instanceof RequestError ? exit(exitCodes.failed, error.message) : error

@@ -9,6 +9,7 @@ import {
   utimesSync,
   writeFileSync
 } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { Database } from '../../../../lib/database/database.ts'
@@ -286,7 +287,7 @@ describe('through the data directory', () => {
     await answer()
     await source.database.backup(at('own'))
     await wire.call('MSET', 'a', 7, 'z', 7)
-    const { stdout } = await varve('backup', '--online', at('served'), at('own'))
+    const { stdout } = await varve('backup', at('served'), at('own'))
     expect(stdout).toContain('1 of 2 tables copied')
     expect(new Set((await backups(at('own'))).map(({ database }) => database)).size).toBe(1)
     expect(await restoredValues(at('own'))).toEqual([7, 7])
@@ -314,15 +315,23 @@ describe('through the data directory', () => {
     expect(await copy.get('a')).toBe('0')
   })
 
+  test('a request of an unknown form gets an error', async () => {
+    await answer()
+    writeFileSync(at('served/requests/other.request'), '')
+    const answered = () => readFile(at('served/requests/other.answer'), 'utf8')
+    await expect.poll(answered, patiently).toContain('unknown form')
+    expect(readdirSync(at('served/requests'))).not.toContain('other')
+  })
+
   test('the error of the server reaches the command', async () => {
     await answer({ ...source, catchUp: () => Promise.reject(new Error('There is no leader.')) })
-    expect(await varve('backup', '--online', at('served'), at('own'))).toMatchObject({
+    expect(await varve('backup', at('served'), at('own'))).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('There is no leader.')
     })
   })
 
-  test('the checkpoint of a command that was killed is removed', async () => {
+  test('the outline of a command that was killed is removed', async () => {
     mkdirSync(at('served/requests/old'), { recursive: true })
     writeFileSync(at('served/requests/old.request'), '')
     utimesSync(at('served/requests/old.request'), 0, 0)

@@ -115,8 +115,8 @@ describe.each([
 
 describe('varve backup', () => {
   test('learns which tables are replaced, and that it has given way', async () => {
-    await withRequests(db.path, new AbortController().signal, async (provided) => {
-      const pin = 'nextPin' in provided ? await provided.nextPin() : expect.fail('no pin')
+    await withRequests(db.path, new AbortController().signal, async ({ nextPin }) => {
+      const pin = await nextPin()
       const replaced = tableNamesOf(db).map((name) => Number.parseInt(name, 10))
       await replaceTables(db)
       await expect.poll(async () => new Set((await pin.state()).replaced)).toEqual(new Set(replaced))
@@ -143,8 +143,7 @@ describe('varve backup', () => {
     atEnd(s3.close)
     let givingWay: Promise<void> | undefined
     beforeTables(...Array(3).fill(() => (givingWay ??= giveWay())))
-    const made = await withRequests(db.path, new AbortController().signal, (provided) => {
-      const nextPin = 'nextPin' in provided ? provided.nextPin : expect.fail('no pin')
+    const made = await withRequests(db.path, new AbortController().signal, ({ nextPin }) => {
       return withServedCopies(db.path, nextPin, (copies) => copies.backup('s3://bucket/app', s3.options), {})
     })
     expect(made).toMatchObject({ tables: 1, tablesCopied: 1 })
