@@ -25,15 +25,9 @@ function readNodeBackups(commands, outputs) {
   return backups.sort((a, b) => Date.parse(a.time) - Date.parse(b.time) || a.id - b.id)
 }
 
-const upgrade = 'scripts/deploy.sh apply --replace-nodes'
-const olderNodes = ({ outdated_nodes: names }) =>
-  names.length === 0 ? '' : ` Nodes of varve 0.2.0 cannot read S3. Remove terraform/artefact/, and run: ${upgrade}`
-
 function readArchiveOutputs(commands) {
   commands.need('terraform', 'aws')
-  const outputs = readOutputs(commands)
-  if (outputs.archive_url !== undefined) return outputs
-  throw new DeployError(`This cluster has no archive. Remove terraform/artefact/, and run: ${upgrade}`)
+  return readOutputs(commands)
 }
 
 export async function backups(commands) {
@@ -45,7 +39,7 @@ export async function backups(commands) {
   const [, listed] = answers.find(([, { ok }]) => ok) ?? []
   if (listed === undefined) {
     const causes = answers.map(([node, { text }]) => `${node}: ${text}\n`).join('')
-    throw new DeployError(`${causes}No node can read the archive.${olderNodes(outputs)}`)
+    throw new DeployError(`${causes}No node can read the archive.`)
   }
   if (!commands.isDry) console.log(listed.output || 'The archive is empty. Look at: scripts/deploy.sh logs leader')
 }
@@ -94,17 +88,11 @@ class Restore {
     return this.#step('Checking the nodes.', nodeNames, `mountpoint ${volume}`, 'A restore needs all nodes.')
   }
 
-  /** Returns the minimum size of the backup. It is undefined for a node of varve 0.6.0 or earlier, which has no dry run. */
+  /** Returns the minimum size of the backup. */
   async findBackup(url, flags) {
-    const dryRun = varveLine('restore', url, restored, ...flags, '--dry-run', '--json')
-    const line = `case "$(varve restore --help)" in *--dry-run*) ${dryRun} ;; esac`
+    const line = varveLine('restore', url, restored, ...flags, '--dry-run', '--json')
     const answers = await this.#step('Looking for the backup.', [first], line)
-    const [, bytes] = /"bytes": ?(\d+)/.exec(answers.get(first).output) ?? []
-    if (bytes !== undefined) return Number(bytes)
-    this.#say(
-      `The varve on ${first} is too old for that. Make sure that the backup exists, with: scripts/deploy.sh backups`
-    )
-    return undefined
+    return this.#commands.isDry ? 0 : JSON.parse(answers.get(first).output).bytes
   }
 
   async emptyFirstNode() {
@@ -126,7 +114,7 @@ class Restore {
     // The nodes may still run 0.8.0, which takes the archive over without the flag.
     const takeover = '$(varve restore --help | grep -om1 -e --take-over-archive)'
     const line = `test -e ${restored}/RESTORE.tmp || rm -rf ${restored} && ${varveLine('restore', url, restored, ...flags)} ${takeover} && chown -R varve:varve ${restored}`
-    const advice = `What has arrived may be left in ${restored} for the next attempt. If the volume is too small, use --delete-data.${olderNodes(this.#outputs)}`
+    const advice = `What has arrived may be left in ${restored} for the next attempt. If the volume is too small, use --delete-data.`
     const answers = await this.#step(`${first} downloads and verifies ${url}.`, [first], line, advice, downloadSeconds)
     this.#say(answers.get(first).text)
   }
@@ -206,7 +194,7 @@ export async function restore(commands, options) {
   await steps.checkNodes()
   const bytes = await steps.findBackup(url, flags)
   if (deletesData) await steps.emptyFirstNode()
-  else if (bytes !== undefined) await steps.checkRoomFor(bytes)
+  else await steps.checkRoomFor(bytes)
   await steps.download(url, flags)
   if (!deletesData) await steps.checkRoomForDownload()
   await steps.confirm()

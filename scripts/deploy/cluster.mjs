@@ -115,7 +115,7 @@ export function leaderOf(states) {
   return leader === undefined ? undefined : nameOfMember(leader)
 }
 
-/** The leader's verdict on the cluster; undefined without a leader, and under varve 0.5.0 or earlier. */
+/** The leader's verdict on the cluster; undefined without a leader. */
 export const healthOf = (states) => states.get(leaderOf(states))?.cluster?.health
 
 /** Returns the name of a node. For leader, follower1 and follower2 it asks the cluster which node has that role. */

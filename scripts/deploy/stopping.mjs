@@ -30,11 +30,9 @@ function sickNodesIn(states) {
   const silent = nodeNames.filter((name) => states.get(name).cluster === undefined)
   if (![...states.values()].some(({ isReached }) => isReached)) return []
   if (leaderOf(states) === undefined || health?.verdict === 'unavailable') return silent
-  // A node may still vote although SSM cannot reach it. Under varve 0.5.0 or earlier, the leader reports only which members are online.
-  const members = states.get(leaderOf(states)).cluster?.members ?? []
-  const offline = members.filter(({ online }) => online === false).map(({ name }) => name)
-  const failing = (health?.findings ?? []).filter(({ kind }) => failures.includes(kind)).map(({ member }) => member)
-  return [...offline, ...failing].map(nameOfMember)
+  // A node may still vote although SSM cannot reach it.
+  const failing = (health?.findings ?? []).filter(({ kind }) => failures.includes(kind))
+  return failing.map(({ member }) => nameOfMember(member))
 }
 
 /** Resolves to the reason why the cluster needs this node; undefined if it does not. */

@@ -37,10 +37,10 @@ function writeStates(leader: string | null, silent: readonly number[] = [], heal
   }
 }
 
-const atRisk = (member: string) => ({
+const atRisk = (member: string, kind = 'stalled') => ({
   verdict: 'at-risk',
   summary: 'One more failure would stop the cluster.',
-  findings: [{ kind: 'stalled', member, text: `The disk of member ${member} hangs.` }]
+  findings: [{ kind, member, text: `The disk of member ${member} hangs.` }]
 })
 
 const writeProgram = (name: string, text: string) =>
@@ -307,7 +307,7 @@ describe('a replacement', () => {
 
   test.each([
     ['whose disk hangs', () => writeStates('2', [], atRisk('3'))],
-    ['that is down', () => writeStates('2', [3])]
+    ['that is down', () => writeStates('2', [3], atRisk('3', 'offline'))]
   ])('begins with a node %s, and stops no other one while the cluster needs that', (_, makeSick) => {
     makeSick()
     writeOutputs(all)
@@ -442,12 +442,6 @@ describe('restore', () => {
     const { stderr, calls } = deploy('restore', { input: 'varve\n' })
     expect(stderr).toMatch(/^node2: no room.*The cluster is unchanged/)
     expect(calls.join()).not.toContain('RESTORE.tmp')
-  })
-
-  test('warns and goes on if the first node has no dry run', () => {
-    writeNodes('*--dry-run*) ;;')
-    const { status, stdout } = deploy('restore', { input: 'varve\n' })
-    expect([status, stdout]).toEqual([0, expect.stringContaining('too old')])
   })
 
   test('with --delete-data, empties the first node before the download, and the others after it', () => {
