@@ -1,7 +1,6 @@
 // ChangePages: asks one group for pages of changes (CHANGES), on a connection of its own because the server holds the
 // request until there is a change.
 import { encodeToken, onAbort, type ResumePoint } from '../../lib/internal/base.ts'
-import { lacksOption } from '../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../base/protocol/resp-requests.ts'
 import { listOf, numberOf } from './answers.ts'
@@ -12,7 +11,7 @@ import { Pool } from './pool.ts'
 
 export interface FeedRequest {
   readonly range: readonly RequestArgument[]
-  /** The words of CHANGES that a server of version 0.2.0 refuses. */
+  /** The options of CHANGES that select what a reply has, such as WITHTOKENS. */
   readonly newerWords: readonly RequestArgument[]
   readonly follows: boolean
   /** Ends the feed, and closes its connections. */
@@ -38,24 +37,19 @@ export class ChangePages {
     const { signal, range, newerWords, follows } = this.#request
     const { timeoutMs, silenceMs, targets, environment } = this.#settings
     const block = follows ? ['BLOCK', Math.ceil(Math.min(isBrief ? 1 : blockMsMax, timeoutMs / 4, silenceMs / 4))] : []
-    const request = (since: RequestArgument | undefined, ...more: RequestArgument[]) =>
-      encodeRequest(['CHANGES', 'SINCE', since ?? 'START', ...range, ...block, ...more])
-    const [token, sequence] = typeof point === 'object' ? [encodeToken(point), point.sequence] : [point, point]
+    const since = typeof point === 'object' ? encodeToken(point) : (point ?? 'START')
+    const request = encodeRequest(['CHANGES', 'SINCE', since, ...range, ...block, ...newerWords])
     const endMs = environment.monotonicMs() + timeoutMs
     const first = point === undefined && targets.length > 1 ? await this.#withLongestHistory() : undefined
-    for (let refusals = 0, knowsTokens = true; ; ) {
+    for (let refusals = 0; ; ) {
       signal.throwIfAborted()
       this.#pool ??= first === undefined ? Pool.forReads(this.#settings) : Pool.inBackground(this.#settings, first)
       try {
         const leftMs = Math.max(1, Math.ceil(endMs - environment.monotonicMs()))
-        const bytes = knowsTokens ? request(token, ...newerWords) : request(sequence)
-        return await this.#pool.submit(bytes, true, { signal, timeoutMs: leftMs })
+        return await this.#pool.submit(request, true, { signal, timeoutMs: leftMs })
       } catch (caught) {
         const error = caught as ClientError
         if (error.reply === 'CROSSSLOT') throw error
-        // A server of version 0.2.0 refuses the syntax. It is asked again with the sequence.
-        knowsTokens = !(knowsTokens && lacksOption(error.reply, error.message))
-        if (!knowsTokens) continue
         const isRetryable = error.code === 'UNREACHABLE' || isTransient(error)
         // Another member may have a longer history, or a later version of varve.
         const asksOthers = !isRetryable && error.reply !== undefined && ++refusals < targets.length

@@ -200,11 +200,11 @@ export class ChangeFeed<Key = string, Value = string> {
       do {
         // `varve shards check` reports a sequence that the program has given.
         const isGiven = since !== 'now' && since !== 'start' && this.#point?.line === unnamed
-        const [position, items, token] = listOf(await pages.read(isGiven ? this.#point?.sequence : this.#point))
-        let end = this.#pointOf(numberOf(position), token)
+        const [, items, token] = listOf(await pages.read(isGiven ? this.#point?.sequence : this.#point))
+        let end = pointOf(token)
         for (const fields of listOf(items).map(listOf)) {
           signal.throwIfAborted()
-          const point = this.#pointOf(numberOf(fields[1]), token === undefined ? undefined : fields.at(-1))
+          const point = pointOf(fields.at(-1))
           if (point.sequence > last) {
             end = point
             break
@@ -226,12 +226,6 @@ export class ChangeFeed<Key = string, Value = string> {
       pages.close()
     }
     return undefined
-  }
-
-  // A server of version 0.2.0 sends no tokens. All members of a cluster have the same lineage, so the known one stays.
-  #pointOf(sequence: number, token: ReplyValue | undefined): ResumePoint {
-    const named = token === undefined ? undefined : resumePointOf(bytesOrNone(token)?.toString())
-    return named ?? { ...(this.#point ?? barePoint(0)), sequence }
   }
 
   /** The request does not count as a read, so it keeps its place before the client's later writes. */
@@ -328,4 +322,10 @@ function changeOf(fields: readonly ReplyValue[], { keyEncoding, valueEncoding }:
     }
   }
   throw new ClientError('PROTOCOL', `The server sent a change of an unknown form: ${String(type)}.`)
+}
+
+function pointOf(token: ReplyValue | undefined): ResumePoint {
+  const point = resumePointOf(bytesOrNone(token)?.toString())
+  if (point === undefined) throw new ClientError('PROTOCOL', 'The server answered CHANGES without a token.')
+  return point
 }

@@ -54,7 +54,7 @@ import { type CallEncodings, type Encodings, encodingsOf, type KeyIn, ofClient, 
 import { ChangeFeed, type ChangesOptions } from './changes.ts'
 import { type ClearOptions, clear } from './clear.ts'
 import { ClientBackend, coderOf } from './collections.ts'
-import { type DecideOptions, type Deciding, decide, incrementExpiring, type Made } from './decide.ts'
+import { type DecideOptions, type Deciding, decide, type Made } from './decide.ts'
 import {
   decodeKey,
   decodeValueAt,
@@ -506,8 +506,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     if (!Number.isSafeInteger(by)) throw invalid(`increment takes a whole number, not ${String(by)}.`)
     const keyed = this.#writtenKey(key, options)
     const expiry = expiryOf(options)
-    if (expiry !== undefined)
-      return this.#onStrings([keyed], incrementExpiring(this.#deciding, keyed, by, expiry, options))
+    if (expiry !== undefined) {
+      const request = ['APPLY', ...(options.sync ? ['SYNC'] : []), `INCRBY${expiry.word}`, keyed, by, expiry.ms]
+      return numberOf(await this.#onStrings([keyed], this.send(request, false, options)))
+    }
     const sum = this.#onStrings([keyed], this.send(['INCRBY', keyed, by], false, options))
     if (options.sync === true)
       await Promise.all([sum, this.send(['APPLY', 'SYNC'], false, options, Buffer.from(keyed))])

@@ -1,14 +1,12 @@
 // Optimistic decisions: reads entries, computes operations from them, and writes these only if the entries are
 // unchanged; otherwise it starts again. A retry means that another write succeeded, so the system as a whole makes
 // progress.
-import { lacksOption } from '../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import { ifWithEpoch } from '../base/protocol/shard-scopes.ts'
-import { appliedOf, type Entries, entriesOf, numberOf } from './answers.ts'
+import { appliedOf, type Entries, entriesOf } from './answers.ts'
 import type { CallOptions } from './call.ts'
 import { ClientError } from './errors.ts'
-import type { Expiry } from './operations.ts'
 
 /** @internal */
 export type Send = (args: readonly RequestArgument[], isRead: boolean, options: CallOptions) => Promise<ReplyValue>
@@ -72,34 +70,3 @@ function unlessSharded(error: ClientError): null {
 
 const contended = (tries: number): ClientError =>
   new ClientError('TIMEOUT', `Other writes changed the entries in each of ${tries} attempts. Nothing was written.`)
-
-/** An `increment` that gives a new key an expiry. @internal */
-export async function incrementExpiring(
-  deciding: Deciding,
-  key: string | Uint8Array,
-  by: number,
-  expiry: Expiry,
-  options: DecideOptions
-): Promise<number> {
-  const request = ['APPLY', ...(options.sync ? ['SYNC'] : []), `INCRBY${expiry.word}`, key, by, expiry.ms]
-  try {
-    return numberOf(await deciding.send(request, false, options))
-  } catch (error) {
-    if (!(error instanceof ClientError && lacksOption(error.reply, error.message))) throw error
-  }
-  // Servers up to 0.3.0 lack that word.
-  return decide(
-    { ...deciding, timeoutMs: options.timeoutMs ?? deciding.timeoutMs },
-    [key],
-    ({ entries: [entry] }) => {
-      if (entry === undefined) return { words: [`PUT${expiry.word}`, key, by, expiry.ms], result: by }
-      const text = entry.value.toString('latin1', 0, 20)
-      const sum = Number(text) + by
-      if (String(Number(text)) !== text || ![Number(text), sum].every(Number.isSafeInteger))
-        throw new ClientError('REFUSED', 'value is not an integer or out of range', { reply: 'ERR' })
-      const { expiresAt } = entry
-      return { words: expiresAt === undefined ? ['PUT', key, sum] : ['PUTPXAT', key, sum, expiresAt], result: sum }
-    },
-    options
-  )
-}

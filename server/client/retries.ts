@@ -11,7 +11,7 @@ import type { Call } from './call.ts'
 import { targetOf } from './endpoints.ts'
 import { ClientError, errorOfReply, isRedirect, isTransient, outcomeUnknown } from './errors.ts'
 import { followsLeader, type Settings } from './options.ts'
-import { lacksSession, type Sessions } from './sessions.ts'
+import type { Sessions } from './sessions.ts'
 
 const triesMax = 4
 /** After this many refusals with NOT_LEADER or NO_LEADER, a call rejects with the last of them. */
@@ -84,14 +84,11 @@ export class Retries {
   }
 
   #isRepeatedAfter(reply: ReplyError, error: ClientError, call: Call, move: Move): boolean {
-    const { targets, environment } = this.#settings
+    const { environment } = this.#settings
     if (call.session !== undefined && reply.code === 'OUTOFORDER') return true
-    if (call.session !== undefined && lacksSession(reply)) {
-      // A follower of an earlier release does not know the command, but its leader may.
-      const asksOthers = call.isInDoubt && reply.code === 'ERR' && ++call.strangers < targets.length
-      if (asksOthers) move(undefined, false)
-      else this.#sessions.ended(call.session)
-      return asksOthers || !call.isInDoubt
+    if (call.session !== undefined && reply.code === 'NOSESSION') {
+      this.#sessions.ended(call.session)
+      return !call.isInDoubt
     }
     const isElsewhere = followsLeader(this.#settings) && (error.code === 'NOT_LEADER' || error.code === 'NO_LEADER')
     if (!isElsewhere && !(call.isInDoubt && isTransient(error))) return false

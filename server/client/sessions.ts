@@ -1,7 +1,6 @@
 // Sessions: decides in which session a write is sent. It opens one before the first write, and another when that has
 // ended. If the server cannot open any, writes are sent without.
-import { lacksCommand } from '../base/protocol/not-executed.ts'
-import { ReplyError, type ReplyValue } from '../base/protocol/resp-replies.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import { encodeRequest } from '../base/protocol/resp-requests.ts'
 import { Call } from './call.ts'
 import type { Connection } from './connection.ts'
@@ -16,10 +15,6 @@ export interface SessionsContext {
 
 /** After a server has refused to open a session, it is asked again when this time has passed. */
 const askAgainMs = 5_000
-
-/** Whether the reply to VARVE.ONCE says that the server lacks the session, or has no sessions at all. */
-export const lacksSession = (reply: ReplyValue): boolean =>
-  reply instanceof ReplyError && (reply.code === 'NOSESSION' || lacksCommand(reply.code, reply.message))
 
 export class Sessions {
   readonly #context: SessionsContext

@@ -1,16 +1,9 @@
 // The indexes of a server. Any member answers for its cluster, and for all shards.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { lacksCommand } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { progressReporter } from '../../client/indexes/progress.ts'
-import {
-  explanationOf,
-  foundPageOf,
-  serverLacksIndexes,
-  statusesOf,
-  verificationOf
-} from '../../client/indexes/replies.ts'
+import { explanationOf, foundPageOf, statusesOf, verificationOf } from '../../client/indexes/replies.ts'
 import { clausesOf, createRequestOf } from '../../client/indexes/requests.ts'
 import { type ClientFlags, targetOf, withTarget } from '../../tooling/connection/address.ts'
 import { changeAtAnyMember } from '../../tooling/connection/leader.ts'
@@ -32,7 +25,6 @@ function explain(error: unknown): never {
   const word = isReplyError(error) ? error.word : codeOf(error)
   if (word === 'BADQUERY' || word === 'INVALID_ARGUMENT') throw exit(exitCodes.usage, messageOf(error))
   if (word === 'NOINDEX') throw exit(exitCodes.failed, messageOf(error))
-  if (lacksCommand(word, messageOf(error))) throw exit(exitCodes.failed, serverLacksIndexes)
   throw error
 }
 

@@ -10,14 +10,13 @@ import {
   type IndexOptions,
   type IndexStatus
 } from '../../../lib/internal/client.ts'
-import { lacksCommand } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import type { CallOptions } from '../call.ts'
 import { aborted, ClientError, invalid, isTransient } from '../errors.ts'
 import type { Router } from '../router.ts'
 import { HeldWrites } from './held-writes.ts'
-import { serverLacksIndexes, statusesOf } from './replies.ts'
+import { statusesOf } from './replies.ts'
 import { checked, checkedName, createRequestOf } from './requests.ts'
 
 export interface Declared {
@@ -104,7 +103,7 @@ export class Catalog {
   }
 
   #statusAhead(name: string): Promise<IndexStatus[]> {
-    return this.router.readAhead(['VARVE.INDEX', 'LIST', name]).then(statusesOf, explainOldServer)
+    return this.router.readAhead(['VARVE.INDEX', 'LIST', name]).then(statusesOf)
   }
 
   /** It outlasts a time without a leader of up to `timeoutMs`. */
@@ -181,11 +180,6 @@ export class Catalog {
   }
 
   async #send(args: readonly RequestArgument[], isRead: boolean, options: CallOptions): Promise<ReplyValue> {
-    return this.router.send(args, isRead, options).catch(explainOldServer)
+    return this.router.send(args, isRead, options)
   }
-}
-
-function explainOldServer(cause: ClientError): never {
-  if (!lacksCommand(cause.reply, cause.message)) throw cause
-  throw new ClientError('REFUSED', serverLacksIndexes, { cause, reply: 'ERR' })
 }

@@ -21,8 +21,6 @@ export interface FoundPage {
   readonly cursor: string | undefined
 }
 
-export const serverLacksIndexes = 'Indexes and queries need a varve later than 0.3.0: upgrade the server.'
-
 const bytesOf = (reply: ReplyValue | undefined): Buffer => bytesOrNone(reply) ?? noBytes
 const textOrNull = (reply: ReplyValue | undefined): string | null => bytesOrNone(reply)?.toString() ?? null
 

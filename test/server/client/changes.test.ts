@@ -5,7 +5,6 @@ import { restore } from '../../../lib/index.ts'
 import { type Effective, parseConfig } from '../../../server/base/config/load.ts'
 import { storedOptionsOf } from '../../../server/base/config/stored-options.ts'
 import { type Change, Client } from '../../../server/client/index.ts'
-import { changes as changesCommand } from '../../../server/core/commands/keys/changes.ts'
 import type { Position } from '../../../server/core/store/change-log.ts'
 import { DatabaseStore, type DatabaseStoreOptions } from '../../../server/core/store/stand-alone.ts'
 import type { ServerOptions } from '../../../server/start/server.ts'
@@ -212,22 +211,6 @@ test('a feed sends its token, so another server refuses it at the same sequence'
   const feed = one.client.changes(past)
   await all(feed)
   expect(await codeOf(all(other.client.changes({ since: feed.token, follow: false })))).toBe('HISTORY_GONE')
-})
-
-test('a feed continues at a server of version 0.2.0, which knows no tokens', async () => {
-  const { client, view } = await start()
-  await client.batch(puts(3))
-  using first = client.changes({ since: 0 })
-  await first.next()
-  const command = view.commands.get(changesCommand.name) as Required<typeof changesCommand>
-  const { serve } = command
-  using asOld = vi.spyOn(command, 'serve').mockImplementation((caller, args, ...rest) => {
-    const words = args.map((word) => (String(word) === 'WITHTOKENS' ? Buffer.from('UNKNOWN') : word))
-    return serve(caller, words, ...rest)
-  })
-  const feed = client.changes({ since: first.token, follow: false })
-  expect([(await all(feed)).length, feed.token]).toEqual([2, first.token?.replace(/\d+$/, String(feed.position))])
-  expect(asOld).toHaveBeenCalled()
 })
 
 test('a feed takes encodings, names a value that it cannot decode, and passes it with the next call', async () => {

@@ -31,11 +31,11 @@ async function start(options: ClientOptions = {}) {
 const records = { prefix: 'client:' }
 const forgetSessions = ({ database }: DatabaseStore) => database.system.deleteRange(records)
 
-/** Answers like a server of commit 817610f. */
-async function oldServer(): Promise<FakeServer> {
+async function serverWithoutSessions(): Promise<FakeServer> {
   const server = await FakeServer.listen(({ words: [name = ''] }) => {
     if (name === 'HELLO') return '%1\r\n+proto\r\n:3\r\n'
-    return name.startsWith('VARVE.') ? `-ERR unknown command '${name}'\r\n` : '+OK\r\n'
+    if (name === 'VARVE.ONCE') return '-NOSESSION the session has ended\r\n'
+    return name === 'VARVE.SESSION' ? '-ERR no session can be opened\r\n' : '+OK\r\n'
   })
   atEnd(() => server.close())
   return server
@@ -45,9 +45,8 @@ test('the client uses a session for every command that the server takes in one',
   const taken = [...commands.values()]
     .filter((command) => [command, ...(command.subcommands?.values() ?? [])].some(takesRequestId))
     .map(({ name }) => name)
-  // Servers of version 0.2.0 refuse RESTORE in a session, and shards refuse declarations of indexes.
-  expect(new Set([...sessionCommands, 'RESTORE', 'VARVE.INDEX', 'FT.CREATE', 'FT.DROPINDEX'])).toEqual(new Set(taken))
-  expect(windowOf('RESTORE')).toBe(0)
+  // Shards refuse declarations of indexes in a session.
+  expect(new Set([...sessionCommands, 'VARVE.INDEX', 'FT.CREATE', 'FT.DROPINDEX'])).toEqual(new Set(taken))
 })
 
 test('scripts and functions have a smaller window than other writes', () => {
@@ -123,23 +122,15 @@ test('a write that is aborted while it waits to be repeated has an unknown outco
   expect(await codeOf(client.increment('n', 1, { signal: ending.signal }))).toBe('OUTCOME_UNKNOWN')
 })
 
-test('an old server gets plain writes, but none that may have been executed', async () => {
+test('a server that opens no session gets plain writes, but none that may have been executed', async () => {
   const { client, proxy } = await start()
-  const old = await oldServer()
+  const other = await serverWithoutSessions()
   proxy.dropNextReply(() => {
-    proxy.target = old.port
+    proxy.target = other.port
   })
   expect(await codeOf(client.put('a', '1'))).toBe('OUTCOME_UNKNOWN')
   await Promise.all([client.put('b', '2'), client.put('c', '3')])
-  expect(old.lines.slice(1)).toEqual(['VARVE.SESSION OPEN', 'SET b 2', 'SET c 3'])
-})
-
-test('an old member does not keep a repeated write from reaching the leader', async () => {
-  const { proxy } = await start()
-  const addresses = [proxy, await oldServer()].map(({ port }) => `127.0.0.1:${port}`)
-  await using client = await Client.connect({ addresses, poolSize: 1, connectTimeoutMs: 120_000 })
-  proxy.dropNextReply()
-  expect([await client.increment('n'), await client.increment('n')]).toEqual([1, 2])
+  expect(other.lines.slice(1)).toEqual(['VARVE.SESSION OPEN', 'SET b 2', 'SET c 3'])
 })
 
 test('deletes succeed when the disk has no room for the session', async () => {
@@ -166,22 +157,8 @@ test('exactlyOnce: false opens no session', async () => {
 })
 
 test('a silent server gives the first write the same code as later ones', async () => {
-  const server = await oldServer()
+  const server = await serverWithoutSessions()
   await using client = await Client.connect({ port: server.port, poolSize: 1 })
   server.answer = () => undefined
   expect(await codeOf(client.put('k', 'v', { timeoutMs: 20 }))).toBe('OUTCOME_UNKNOWN')
-})
-
-test('an increment with an expiry is a conditional write on a server that lacks INCRBYPX', async () => {
-  const writes: string[] = []
-  const server = await FakeServer.listen(({ words }) => {
-    if (words[0] === 'HELLO') return '%1\r\n+proto\r\n:3\r\n'
-    if (words[1] === 'INCRBYPX') return '-ERR APPLY knows no INCRBYPX, there are SYNC IF\r\n'
-    if (words[0] === 'ENTRIES') return `*2\r\n:1\r\n${writes.length === 0 ? '_' : '*3\r\n$1\r\n5\r\n:7\r\n:99'}\r\n`
-    return words[0] === 'APPLY' && writes.push(words.slice(2).join(' ')) === 1 ? '_\r\n' : '+OK\r\n'
-  })
-  atEnd(() => server.close())
-  await using client = await Client.connect({ port: server.port, exactlyOnce: false })
-  expect(await client.increment('n', 1, { ttl: 50 })).toBe(6)
-  expect(writes).toEqual(['n 0 PUTPX n 1 50', 'n 7 PUTPXAT n 6 99'])
 })

@@ -154,15 +154,15 @@ test('a vector of another length is refused, and ready reports one that was stor
   await declared().ready
 })
 
-test('an earlier server is named, also if nothing awaits the declaration', async () => {
-  const { client } = await faked(({ words }) => `-ERR unknown command '${words[0]}'\r\n`)
+test('a refused declaration is reported, also if nothing awaits it', async () => {
+  const { client } = await faked(() => '-ERR no room for an index\r\n')
   const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
   atEnd(() => warned.mockRestore())
   client.index('born', 'born')
   await expect
     .poll(() => warned.mock.calls.join(), { interval: 1, timeout: 60_000 })
-    .toMatch(/'born' was not declared.*upgrade/)
-  await expect(client.query({ orderBy: 'born' })).rejects.toThrow('upgrade the server')
+    .toMatch(/'born' was not declared.*no room/)
+  await expect(client.query({ orderBy: 'born' })).rejects.toThrow('no room')
 })
 
 test('ready reports the progress, and outlasts an election', async () => {
