@@ -83,8 +83,6 @@ export async function listen(
       onSlow: slowCommandLogger(log, () => performance.now()),
       onScriptLog: scriptLogger(log, () => performance.now())
     })
-    if (server.quota.policy !== 'noeviction' && server.quota.awaitsUpgrade)
-      log.warn('storage.eviction has no effect yet. Upgrade all members, then run: varve cluster upgrade finalize')
     const { phase } = server.importState
     if (phase !== undefined) log.warn(openImportNote(phase))
     return server

@@ -2,7 +2,7 @@
 // are stored with each user, so that the cost can be raised for new users.
 //
 // Redis gives only the SHA-256 of a password, which is fast to guess from. It is never stored: an *imported hash* is the
-// scrypt hash of that digest, with a mark before it. Earlier versions keep such a hash, and find no password that matches it.
+// scrypt hash of that digest, with a mark before it.
 import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
 
 /** The scrypt parameters of a user's hashes. */

@@ -2,7 +2,7 @@
 // because keys are arbitrary bytes.
 //
 // Version 1 has a role and grants. Version 2 adds `rules`, and its `keys` are whole rules such as `%R~app:*`. A user is stored
-// in version 1 whenever that can express it. varve 0.2.0 refuses to start with a record of version 2, and so grants nothing.
+// in version 1 whenever that can express it.
 //
 // Releases up to 0.8.0 ignore the optional fields `isConfigured` and `allRules`. If a user has a partial role, `allRules` has
 // its rules, and `rules` lacks the partial roles. So these releases give it fewer commands, and never more.
@@ -53,7 +53,7 @@ export const isName = (name: string): boolean => /^[\x21-\x7e]{1,16384}$/.test(n
 export const accessOfUser = ({ isOn, role, rules, keys, channels }: User): Access =>
   isOn ? accessOf(role, keys, channels, rules) : noAccess
 
-export const needsVersion2 = ({ rules, keys }: User): boolean =>
+const needsVersion2 = ({ rules, keys }: User): boolean =>
   rules.length > 0 || keys.some(({ only }) => only !== undefined)
 
 export function encodeUser(user: User): object {

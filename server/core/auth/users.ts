@@ -38,7 +38,6 @@ import {
   encodeUser,
   isName,
   keyOfUser,
-  needsVersion2,
   type User,
   userKeys,
   withRevocations
@@ -101,25 +100,13 @@ const hashingMax = 2
 const hashingWaitingMax = 64
 const reloadMs = 500
 
-/** The reason why a member of an earlier release could not read one of the users, if so. */
+/** The reason why a member of 0.8.0 could not read one of the users, if so. */
 function versionFault(users: readonly User[], clusterVersion: number | undefined): string | undefined {
   if (!supports(clusterVersion, features.partialRoles) && users.some(({ rules }) => rules.some(isPartialRole)))
     return needsClusterVersion(
       'for a role, write +@read +@write, or +@all. Without the roles before them, +@write and +@admin need',
       features.partialRoles
     )
-  if (!supports(clusterVersion, features.detailedAclRules) && users.some(needsVersion2))
-    return needsClusterVersion(
-      'single commands, categories other than roles, %R~ and %W~ need',
-      features.detailedAclRules
-    )
-  if (
-    !supports(clusterVersion, features.jsonAndSearch) &&
-    users.some(({ rules }) => rules.some((rule) => /^[+-]@(json|search)$/.test(rule)))
-  )
-    return needsClusterVersion('the categories @json and @search need', features.jsonAndSearch)
-  if (!supports(clusterVersion, features.sha256Passwords) && users.some(({ hashes }) => hashes.some(isImported)))
-    return needsClusterVersion('the SHA-256 of a password needs', features.sha256Passwords)
   return undefined
 }
 

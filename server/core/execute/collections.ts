@@ -1,18 +1,10 @@
 // CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
 // concern only heads. Subkeys can be reached only through a head, and each change of them writes it.
-import {
-  allowedFormat,
-  CacheMiss,
-  type DataFormat,
-  type Entry,
-  features,
-  type Steps
-} from '../../../lib/internal/base.ts'
+import { CacheMiss, type DataFormat, type Entry, features, type Steps } from '../../../lib/internal/base.ts'
 import { type CollectionStore, type Thresholds, WorkspaceStore } from '../../../lib/internal/collections.ts'
 import { isSameKey, type Workspace } from '../../../lib/internal/workspace.ts'
-import { errorReply, type Reply } from '../../base/protocol/reply.ts'
-import { noIndexes, noJsonCommands } from '../commands/base/cluster-version.ts'
-import { CommandRefusal, type Keyspace } from '../commands/base/keyspace.ts'
+import { errorReply } from '../../base/protocol/reply.ts'
+import type { Keyspace } from '../commands/base/keyspace.ts'
 import { needsClusterVersion } from '../store/cluster-version.ts'
 import { type Key, systemDatabase } from '../store/store.ts'
 import type { Execution } from './execution.ts'
@@ -31,18 +23,6 @@ interface View extends Omit<Keyspace, 'collections'> {
 export const notFinalized = errorReply(
   needsClusterVersion('hashes, lists, sets, sorted sets and streams need', features.collections)
 )
-const noFieldExpiry = errorReply(needsClusterVersion('the expiry of hash fields needs', features.fieldExpiry))
-
-/** A leader of varve 0.2.0 lacks collections, and one of 0.3.0 JSON, indexes and the expiry of fields. Its refusal gets the advice of this version. */
-export function withUpgradeAdvice(reply: Reply): Reply {
-  if (reply.kind !== 'error') return reply
-  if (reply.message.endsWith('because varve has no expiry of hash fields')) return noFieldExpiry
-  if (reply.message.includes('because varve has no JSON module')) return noJsonCommands
-  if (/^unknown command 'VARVE\.INDEX'|because varve has no search module$/i.test(reply.message)) return noIndexes
-  return /^varve holds strings only, and \w+ is for a (hash|list|set|sorted|stream)/.test(reply.message)
-    ? notFinalized
-    : reply
-}
 
 export class CommandCollections extends WorkspaceStore implements CollectionStore {
   readonly #db: View
@@ -98,10 +78,8 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
   }
 
   requireFormat(format: DataFormat): void {
-    const { databases, cluster } = this.#db.caller.server.store
+    const { databases } = this.#db.caller.server.store
     if (databases.dataFormat >= format) return
-    if (allowedFormat(cluster?.version) < format)
-      throw new CommandRefusal(format === features.collections.format ? notFinalized : noFieldExpiry)
     throw new CacheMiss(() => databases.prepareFormat(format))
   }
 

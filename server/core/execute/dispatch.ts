@@ -22,7 +22,6 @@ import type { Caller, ForwardedRequest, Forwarding, ForwardOptions } from '../co
 import { type AdmittedRequest, isJoined, isMixed, isPublication } from '../commands/base/command.ts'
 import { receiversOf } from '../commands/pubsub/subscribe.ts'
 import { AtomicSections } from './atomic-sections.ts'
-import { withUpgradeAdvice } from './collections.ts'
 import { errorReplyTo, isRefusalOfSection, isRefused, refusalOfSection, repeatable, replaced } from './errors.ts'
 import { areAlike, Job } from './job.ts'
 import { isForwarded } from './mixed-groups.ts'
@@ -141,8 +140,7 @@ async function forward(
   const forwarding = caller.server.forwarding as Forwarding
   const sent = (request: AdmittedRequest): ForwardedRequest => sentOf(request, caller)
   const { transaction } = requests[0] as AdmittedRequest
-  if (transaction === undefined)
-    return (await forwarding.forward(requests.map(sent), caller, options)).map(withUpgradeAdvice)
+  if (transaction === undefined) return [...(await forwarding.forward(requests.map(sent), caller, options))]
   try {
     return [await forwarding.exec(transaction.requests.map(sent), transaction.watched, caller)]
   } catch (error) {
@@ -169,7 +167,7 @@ async function forwardMixed(
       : (await dispatch([request.original as AdmittedRequest], caller))[0]
     if (reply === undefined) break
     const isPublished = reply.kind === 'integer' && isPublication(request.command)
-    replies.push(isPublished ? receiversOf(request, caller) : withUpgradeAdvice(reply))
+    replies.push(isPublished ? receiversOf(request, caller) : reply)
   }
   return replies
 }

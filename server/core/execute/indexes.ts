@@ -12,9 +12,8 @@ import {
 import { errorReply } from '../../base/protocol/reply.ts'
 import { slotOf } from '../../base/topology/slots.ts'
 import { canAccessKey, readsAllKeys } from '../auth/access.ts'
-import { noIndexes } from '../commands/base/cluster-version.ts'
 import { CommandRefusal, type Keyspace, type KeyspaceIndexes } from '../commands/base/keyspace.ts'
-import { Catalog, indexSourceOf } from '../store/indexes/catalog.ts'
+import { type Catalog, indexSourceOf } from '../store/indexes/catalog.ts'
 import type { Indexes } from '../store/indexes/types.ts'
 
 /** @see DatabaseView */
@@ -47,7 +46,6 @@ export class CommandIndexes implements KeyspaceIndexes {
   }
 
   *open(): Steps<IndexSource> {
-    this.#checkOffered()
     const { execution, workspace, database } = this.#db
     const steps = execution.updateIndexes()
     if (steps !== undefined) yield* steps
@@ -78,7 +76,6 @@ export class CommandIndexes implements KeyspaceIndexes {
   }
 
   *drop(name: string): Steps<boolean> {
-    this.#checkOffered()
     const record = yield* retried(() => this.#catalog.recordNamed(this.#space, name))
     if (record !== undefined) this.#erase(record)
     return record !== undefined
@@ -94,7 +91,7 @@ export class CommandIndexes implements KeyspaceIndexes {
   }
 
   get #catalog(): Catalog {
-    return this.#stored.isOffered ? this.#stored.catalogIn(this.#db.workspace, this.#db.execution) : new Catalog()
+    return this.#stored.catalogIn(this.#db.workspace, this.#db.execution)
   }
 
   /** The number of the database before a swap of the same transaction. */
@@ -106,10 +103,6 @@ export class CommandIndexes implements KeyspaceIndexes {
   #erase(record: IndexRecord): void {
     this.#db.beforeSystemWrite()
     this.#stored.drop(this.#db.workspace, { record })
-  }
-
-  #checkOffered(): void {
-    if (!this.#stored.isOffered) throw new CommandRefusal(noIndexes)
   }
 }
 

@@ -11,7 +11,7 @@ export const restartsMax = 8
 /** If all numbers of this process counted as its own, so would more and more of those of other processes. */
 const recentMax = 1_000_000
 
-/** False for a number that no table makes, such as a negative one or the long cursor of an earlier release. */
+/** False for a number that no table makes, such as a negative one. */
 const isInRange = (cursor: string): boolean => Number(cursor) > 0 && Number(cursor) <= (restartsMax + 1) * serialCount
 
 export const restartsOf = (cursor: string): number =>

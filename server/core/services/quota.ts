@@ -1,17 +1,14 @@
 // Quota: a limit for the size of the data, which clients know as `maxmemory`. With the policy `noeviction`, the size is
 // measured once a second, so that requests only read a flag. The other policies make room instead (eviction/).
 
-import { type EvictionPolicy, evictionPolicies, features, supports } from '../../../lib/internal/base.ts'
+import { type EvictionPolicy, evictionPolicies } from '../../../lib/internal/base.ts'
 import type { Arguments, CommandDescription } from '../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
-import { needsClusterVersion } from '../store/cluster-version.ts'
 import { dataBytesOf, type Store } from '../store/store.ts'
 import { Eviction, type EvictionContext } from './eviction/eviction.ts'
 
 export type QuotaPolicy = EvictionPolicy | 'noeviction'
 export const quotaPolicies: readonly QuotaPolicy[] = [...evictionPolicies, 'noeviction']
-
-export const upgradeAdvice: string = needsClusterVersion('eviction needs', features.eviction)
 
 const overQuota = errorReply("command not allowed when used memory > 'maxmemory'.", 'OOM')
 
@@ -50,11 +47,6 @@ export class Quota {
     this.tick()
   }
 
-  /** Meanwhile every policy acts as `noeviction`. */
-  get awaitsUpgrade(): boolean {
-    return !supports(this.#store.cluster?.version, features.eviction)
-  }
-
   /** 0 means no limit. */
   get bytesMax(): number {
     return this.#bytesMax
@@ -83,7 +75,7 @@ export class Quota {
   /** Has to be called about once a second. */
   tick(): void {
     if (this.#isClosed) return
-    if (this.#policy === 'noeviction' || this.awaitsUpgrade) {
+    if (this.#policy === 'noeviction') {
       this.#endEviction()
       this.#measure()
       return

@@ -1,6 +1,6 @@
 // The declarations of indexes as shards exchange them. The owner of one slot decides them, and the others adopt its list.
 import { createHash } from 'node:crypto'
-import { features, fieldsOf, isObject, type Source } from '../../../lib/internal/base.ts'
+import { fieldsOf, isObject, type Source } from '../../../lib/internal/base.ts'
 import { type Declaration, Definition, type StoredIndex } from '../../../lib/internal/indexes.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
 import type { UniqueIndex } from '../../base/topology/shards/cross-slots.ts'
@@ -10,8 +10,6 @@ import { databaseIndexes, type Store, systemDatabase } from './store.ts'
 export const declaringSlot = 0
 /** The call that lets the leader of a shard copy the declarations at once. */
 export const copyCallName = 'indexes.copy'
-
-export const needsIndexVersion: string = `Indexes need cluster version ${features.indexes.clusterVersion} in all shards. Upgrade all members, and run "varve cluster upgrade finalize" in each shard.`
 
 /**
  * The system record of a shard that has begun from a copy, and has not compared its declarations with another shard yet.
@@ -32,7 +30,7 @@ export interface SharedDeclaration {
 
 type Indexed = Pick<Store, 'indexes'>
 
-/** A shard of varve 0.3.0 may have the record of a unique index, from the directory with which it was founded. */
+/** A shard that varve 0.3.0 has founded may have the record of a unique index, from the directory that it began with. */
 const isShared = ({ definition }: StoredIndex): boolean => !definition.isUnique
 
 /** The indexes of all databases. It may throw a CacheMiss, like the functions below that take a source or workspace. */

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
 import { expect, test } from 'vitest'
-import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { open } from '../../../lib/index.ts'
 import type { Member } from '../../../lib/member/member.ts'
 import { createProgram } from '../../../server/cli/program.ts'
@@ -263,11 +262,6 @@ test('members change their keys one at a time, and are recovered with them', { t
   for (const n of [1, 2, 3]) expect(await site.get(n, 'lake')).toBe(mark)
 
   await site.stop(3)
-  const metadata = join(site.directory(3), 'cluster.json')
-  const text = readFileSync(metadata, 'utf8')
-  writeFileSync(metadata, text.replaceAll(`"version":${newestClusterVersion}`, '"version":5'))
-  expect(await run(['encrypt', site.directory(3), ...newKey(first)])).toMatchObject(refusal('upgrade finalize', 1))
-  writeFileSync(metadata, text)
   await succeeds(['encrypt', site.directory(3), ...newKey(first)])
   const before = contentsOf(site.directory(3))
   for (const wrong of [undefined, second])

@@ -1,13 +1,13 @@
 // The leader's builds of indexes, on members in memory.
 import { expect, test, vi } from 'vitest'
-import type { MembershipControl } from '../../../server/base/topology/membership.ts'
+import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { ServedMembers } from './support/served-members.ts'
 
 const size = 2_000
 
 async function start() {
-  const cluster = await ServedMembers.start(1, { version: 5 })
+  const cluster = await ServedMembers.start(1, { version: newestClusterVersion })
   const ask = async (id: number, line: string): Promise<string> => {
     await using wire = await Wire.connect({ host: '127.0.0.1', port: cluster.port(id) })
     return await wire.call(...line.split(' ')).then(String, String)
@@ -58,23 +58,22 @@ test('a build has no total until its keys are counted', async () => {
   expect(await ask(1, `EVAL redis.call('SET','a','b');${script} 0`)).toMatch(/state,building,done,[1-9]\d*,total,0,/)
 })
 
-test('finalize has the indexes built again that an earlier version has not maintained', async () => {
+test('an index that is marked as unmaintained is built again', async () => {
   const { cluster, ask, indexOn, until } = await start()
   await ask(1, 'VARVE.INDEX CREATE n')
   await until(() => indexOn(1)?.isComplete)
-  cluster.version = 4
+  const store = cluster.members.store(1)
+  const bypass = vi.spyOn(store.indexes, 'mayExist', 'get').mockReturnValue(false)
   await ask(1, `SET k${size} {"n":-1}`)
-  const finalize = async (): Promise<void> => {
-    cluster.version = 5
-  }
-  Object.defineProperty(cluster.view(1), 'membership', { value: { finalize } satisfies Partial<MembershipControl> })
-  expect(await ask(1, 'VARVE.CLUSTER FINALIZE')).toBe('OK')
+  bypass.mockRestore()
+  expect(await ask(2, 'VARVE.COUNT WHERE n = -1')).toBe('0')
+  await store.decide({ keys: [], decide: ({ workspace }) => store.indexes.markUnmaintained(workspace, false) })
   expect([await ask(2, 'VARVE.COUNT WHERE n = -1'), await ask(2, 'VARVE.COUNT WHERE n = 0')]).toEqual(['1', '0'])
   await until(() => indexOn(1)?.isComplete)
   expect(await ask(3, 'VARVE.INDEX VERIFY n')).toContain(`ok,1,entries,${size},missing,0,extra,0`)
 })
 
-test('neighbours in a unique index wait for cluster version 6, and their format reaches all members', async () => {
+test('neighbours in a unique index and their format reach all members', async () => {
   const { cluster, ask, indexOn, until } = await start()
   const id = 1234567890123456789n
   const formats = () => [1, 2, 3].map((member) => cluster.members.store(member).databases.dataFormat)
@@ -82,9 +81,6 @@ test('neighbours in a unique index wait for cluster version 6, and their format 
   await ask(1, 'VARVE.INDEX CREATE n UNIQUE')
   await until(() => indexOn(1)?.isComplete)
   expect(await ask(1, `SET a {"n":${id}}`)).toBe('OK')
-  expect(await ask(2, `SET b {"n":${id + 1n}}`)).toMatch(/'n' need cluster version 6.*upgrade finalize/)
-  cluster.version = 6
-  expect(formats()).toEqual([1, 1, 1])
   expect(await ask(2, `SET b {"n":${id + 1n}}`)).toBe('OK')
   await until(() => [2, 3].every((member) => indexOn(member)?.record.neighbours))
   expect(formats()).toEqual([5, 5, 5])

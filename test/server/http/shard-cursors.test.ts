@@ -6,7 +6,7 @@ import { forAllShards } from '../../../server/http/rest/shards/all-shards.ts'
 
 type Page = [cursor: string, found: string[]]
 
-/** The cursor between the two pages of each shard, as long as one of an earlier release. */
+/** The cursor between the two pages of each shard. */
 const own = '235807255757474'
 
 function member(random = 0.5) {
@@ -34,10 +34,10 @@ test('the cursors stay below 2^31, and can be used again', async () => {
   expect(pages.flatMap(([, found]) => found)).toEqual(['a from 0', `a from ${own}`, 'b from 0', `b from ${own}`])
 })
 
-test('the cursor of another member or an earlier release begins again, and other ones are refused', async () => {
+test('the cursor of another member begins again, and other ones are refused', async () => {
   const scan = member()
   const [foreign] = await member(0.25)('0')
-  for (const cursor of [foreign, `12345600001${own}`]) expect((await scan(cursor))[1]).toEqual(['a from 0'])
+  expect((await scan(foreign))[1]).toEqual(['a from 0'])
   expect(await scan((await scan('0'))[0], { user: 'reader' })).toMatchObject(unknown)
   expect(await scan('x')).toMatchObject({ message: expect.stringContaining('invalid cursor') })
 })

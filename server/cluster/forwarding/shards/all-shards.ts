@@ -9,7 +9,6 @@ import { randomUUID } from 'node:crypto'
 import { type Backoff, backoffMs, type Fields, messageOf, noop, sleep } from '../../../../lib/internal/base.ts'
 import { errorReply, type Reply, unknownOutcome } from '../../../base/protocol/reply.ts'
 import { requestSetting } from '../../../base/protocol/request.ts'
-import { unknownCall } from '../../../base/topology/shards/calls.ts'
 import type { Shard } from '../../../base/topology/shards/map.ts'
 import { sizeOf, unionOf } from '../../../base/topology/shards/slot-set.ts'
 import { slotCount } from '../../../base/topology/slots.ts'
@@ -19,7 +18,7 @@ import { CommandRefusal, isSteps } from '../../../core/commands/base/keyspace.ts
 import { fenceWaitMs, tryAgain } from '../../../core/commands/base/slots.ts'
 import { errorReplyTo, isRefused } from '../../../core/execute/errors.ts'
 import { abandoned, checkConnected } from '../../../core/execute/sliced-execution.ts'
-import { copyCallName, declaringSlot, needsIndexVersion } from '../../../core/store/shard-indexes.ts'
+import { copyCallName, declaringSlot } from '../../../core/store/shard-indexes.ts'
 import { inTurns } from '../../../core/store/snapshot-collections.ts'
 import type { ForwarderContext } from '../context.ts'
 import { AnswerReader, callNames, encodeRequest } from './messages.ts'
@@ -198,7 +197,6 @@ export class AllShardsRequest {
       return isRefused(answer.reply) ? { shard, reply: unavailable(shard, 'It has no leader.') } : { ...answer, shard }
     } catch (error) {
       if (error instanceof CommandRefusal) throw error
-      if (messageOf(error) === unknownCall(callNames.begin)) throw new CommandRefusal(errorReply(needsIndexVersion))
       return { shard, reply: unavailable(shard, messageOf(error)), isLost: true }
     }
   }

@@ -5,7 +5,6 @@ import { errorReply } from '../../../base/protocol/reply.ts'
 import type { ShardMessage } from '../../../base/topology/shards/calls.ts'
 import { accessOf, noAccess } from '../../../core/auth/access.ts'
 import { admit } from '../../../core/execute/admit.ts'
-import { needsIndexVersion } from '../../../core/store/shard-indexes.ts'
 import type { ForwarderContext } from '../context.ts'
 import { callNames, decodeRequest, endsAnswer, fragmentsOf, type PartRequest, running } from './messages.ts'
 import { callerFor, type PartAnswer, runPart } from './parts.ts'
@@ -67,7 +66,7 @@ export class ServedParts {
   /** Each shard has its own users. One that has none still keeps to the keys that the user has elsewhere. */
   #run(sent: PartRequest, isWanted: () => boolean): PartAnswer | Promise<PartAnswer> {
     const server = this.#context.server()
-    const { users, activity, store } = server
+    const { users, activity } = server
     const identity = users.isOpen
       ? { name: sent.user, access: accessOf('admin', sent.keys, []) }
       : users.identityOf(sent.user)
@@ -79,7 +78,6 @@ export class ServedParts {
     const request = admit(sent, caller, 'resp')
     if (request.reply !== undefined) return { reply: request.reply }
     if (request.command.acrossShards === undefined) throw new Error('The command does not concern all shards.')
-    if (request.kind === 'write' && !store.indexes.isOffered) return { reply: errorReply(needsIndexVersion) }
     if (request.kind === 'write' && activity.pause.mode !== undefined)
       return { reply: errorReply('CLIENT PAUSE holds the writes of a shard. Send the request again.', 'TRYAGAIN') }
     return runPart(request, sent, caller)

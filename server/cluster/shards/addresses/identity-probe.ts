@@ -6,7 +6,7 @@ import type { Socket } from 'node:net'
 import type { SecureContextOptions } from 'node:tls'
 import { fieldsOf } from '../../../../lib/internal/base.ts'
 import { lacksCommand } from '../../../base/protocol/not-executed.ts'
-import { ReplyError, ReplyParser, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
+import { ReplyError, ReplyParser } from '../../../base/protocol/resp-replies.ts'
 import { encodeRequest } from '../../../base/protocol/resp-requests.ts'
 import { realEnvironment } from '../../../client/environment.ts'
 
@@ -18,7 +18,7 @@ export interface ProbedAddress {
   readonly shardId: string
 }
 
-/** `unclear` includes silence, and a varve before 0.5.0 that wants a login. */
+/** `unclear` includes silence, and any other error than that of an unknown command. */
 export type Finding = 'shard' | 'stranger' | 'closed' | 'unclear'
 
 export interface ProbeOptions {
@@ -65,7 +65,6 @@ async function attempt(address: ProbedAddress, { certificates, signal }: ProbeOp
 
 async function converse(socket: Socket, { mapId, shardId }: ProbedAddress): Promise<Finding | undefined> {
   const parser = new ReplyParser()
-  let asksForMap = false
   socket.write(encodeRequest(['VARVE.SHARDS', 'BELONGS', mapId, shardId]))
   for await (const chunk of socket) {
     if (socket.bytesRead > replyBytesMax) break
@@ -73,19 +72,9 @@ async function converse(socket: Socket, { mapId, shardId }: ProbedAddress): Prom
     if (reply === undefined) continue
     // A connection to a closed port of this machine can reach itself, and then returns the request.
     if (Array.isArray(reply)) return 'unclear'
-    if (!(reply instanceof ReplyError))
-      return (asksForMap ? identityIn(reply) === `${mapId} ${shardId}` : reply === 1) ? 'shard' : 'stranger'
+    if (!(reply instanceof ReplyError)) return reply === 1 ? 'shard' : 'stranger'
     // Redis looks a command up before it demands a login.
-    if (lacksCommand(reply.code, reply.message)) return 'stranger'
-    if (asksForMap) return 'unclear'
-    // Versions 0.3.0 and 0.4.0 tell their identity only with the map.
-    asksForMap = true
-    socket.write(encodeRequest(['VARVE.SHARDS', 'MAP']))
+    return lacksCommand(reply.code, reply.message) ? 'stranger' : 'unclear'
   }
   return undefined
-}
-
-function identityIn(reply: ReplyValue): string {
-  const { map, ownId } = fieldsOf(JSON.parse(String(reply)))
-  return `${fieldsOf(map)['id']} ${ownId}`
 }

@@ -20,9 +20,7 @@ export interface Report extends Pick<ShardRecord, 'owned' | 'move'> {
   /** Why the shard could not begin the last move that was ordered. */
   readonly refusal?: string | undefined
   readonly progress?: MoveProgress | undefined
-  /** A shard of 0.3.0 does not send it. */
   readonly health?: ShardHealth | undefined
-  /** A shard of 0.5.0 does not send it. */
   readonly assessment?: Assessment | undefined
   readonly keys?: number
   readonly bytes?: number

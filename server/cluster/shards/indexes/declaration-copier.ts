@@ -5,8 +5,7 @@
 // older declarations never replace newer ones, and they need no versions.
 //
 // A restored owner of slot 0 first copies from another shard. Otherwise it would take all shards back to its backup.
-import { type Clock, type Fields, features, messageOf, noop } from '../../../../lib/internal/base.ts'
-import { unknownCall } from '../../../base/topology/shards/calls.ts'
+import { type Clock, type Fields, noop } from '../../../../lib/internal/base.ts'
 import { rangeOf } from '../../../base/topology/shards/map.ts'
 import type { ShardLinks } from '../../../base/topology/shards/view.ts'
 import { fetched, onSnapshot } from '../../../core/store/reading.ts'
@@ -16,7 +15,6 @@ import {
   declarationsIn,
   declaringSlot,
   hasRestoredDeclarations,
-  needsIndexVersion,
   parseDeclarations,
   type SharedDeclaration
 } from '../../../core/store/shard-indexes.ts'
@@ -71,9 +69,9 @@ export class DeclarationCopier {
   #read(): Promise<Fields> {
     const { store } = this.#context
     const decide = ({ workspace }: DecisionView): Fields => {
-      const hasList = store.indexes.isOffered && !hasRestoredDeclarations(workspace)
+      if (hasRestoredDeclarations(workspace)) return {}
       const isOwner = ownershipIn(workspace)?.serves(declaringSlot) === true
-      return hasList ? { isOwner, indexes: declarationsIn(store, workspace) } : {}
+      return { isOwner, indexes: declarationsIn(store, workspace) }
     }
     return store.decide({ keys: [], decide })
   }
@@ -105,12 +103,10 @@ export class DeclarationCopier {
     if (owner === undefined) throw new Error(`Slot ${declaringSlot} has no owner.`)
     const { fields } = await links.calls.call(owner.shardId, readCallName, { fields: {} })
     if (fields['isOwner'] === true) return parseDeclarations(fields['indexes'])
-    throw new Error(
-      `Slot ${declaringSlot} is moving, or its shard is being restored or lacks cluster version ${features.indexes.clusterVersion}.`
-    )
+    throw new Error(`Slot ${declaringSlot} is moving, or its shard is being restored.`)
   }
 
-  /** Undefined if all shards with slots have been restored, or cannot have indexes. */
+  /** Undefined if all shards with slots have been restored. */
   async #listOfAnyShard(): Promise<readonly SharedDeclaration[] | undefined> {
     const { links } = this.#context
     if (links.map === undefined) throw new Error('It does not know the other shards yet.')
@@ -120,7 +116,7 @@ export class DeclarationCopier {
         const { fields } = await links.calls.call(id, readCallName, { fields: {} })
         if (fields['indexes'] !== undefined) return parseDeclarations(fields['indexes'])
       } catch (error) {
-        if (messageOf(error) !== unknownCall(readCallName)) failure = error
+        failure = error
       }
     }
     if (failure !== undefined) throw failure
@@ -129,7 +125,6 @@ export class DeclarationCopier {
 
   async #copy(): Promise<void> {
     const { store } = this.#context
-    if (!store.indexes.isOffered) throw new Error(needsIndexVersion)
     const { term } = store.status()
     const isOwner = store.shard.ownership?.owns(declaringSlot) !== false
     const isRestored = () => onSnapshot(store.reads, (source) => fetched(source, () => hasRestoredDeclarations(source)))

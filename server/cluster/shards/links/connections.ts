@@ -27,7 +27,7 @@ interface CallLimits {
 
 const idleMsMax = 60_000
 const stopping = 'This member is stopping.'
-/** The refused member recognizes these sentences, also those of version 0.3.0. */
+/** The refused member recognizes these sentences, so they must not change. */
 const replaced = 'A restored group has replaced shard'
 const removed = 'The connecting shard was removed from the cluster.'
 

@@ -1,5 +1,5 @@
 // HealthReports: what the leaders have said about their shards in their answers to the announcer. A leader tells other
-// shards of its own health, and its followers of all that it knows. Leaders of 0.3.0 tell nothing.
+// shards of its own health, and its followers of all that it knows.
 import { type Fields, fieldsOf } from '../../../../lib/internal/base.ts'
 import {
   clusterHealthOf,

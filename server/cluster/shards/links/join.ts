@@ -1,6 +1,6 @@
 // The changes of the record by which a group becomes a shard, and stops being one.
 import { randomBytes } from 'node:crypto'
-import { features, firstClusterVersion, type Source, supports } from '../../../../lib/internal/base.ts'
+import type { Source } from '../../../../lib/internal/base.ts'
 import { uniqueIndexText } from '../../../base/topology/shards/cross-slots.ts'
 import { mergeMaps, type Shard, type ShardMap, shardOf, slotsIn } from '../../../base/topology/shards/map.ts'
 import { parseShard } from '../../../base/topology/shards/map-parser.ts'
@@ -24,11 +24,6 @@ const shardNameOf = ({ map, shardId }: ShardRecord): string => shardOf(map, shar
 function newShard({ view, members, state }: LinksContext, name: string): Shard {
   if (state.record?.outdated !== undefined)
     throw refusal('The group has hidden keys of outdated slots. Start it with empty directories.')
-  if (!supports(view.version ?? firstClusterVersion, features.shards)) {
-    throw refusal(
-      `Shards need cluster version ${features.shards.clusterVersion}. Upgrade all members of the group, then run "varve cluster upgrade finalize".`
-    )
-  }
   const withoutPort = members().find(({ port }) => port === 0)
   if (withoutPort !== undefined)
     throw refusal(`Member ${withoutPort.name} has no fixed port to which clients can be redirected. Set server.port.`)

@@ -5,7 +5,7 @@
 //   answer   { fields, syncMs } or { error }; from a member that does not lead { isFollower: true, leader }
 //
 // `syncMs` tells another shard how slow the disks of this one are. The followers of this shard are told of the slowest shard
-// instead, because they rarely call other shards. It is missing if the disks are quick, and in varve 0.6.0.
+// instead, because they rarely call other shards. It is missing if the disks are quick.
 
 import { fieldsOf, isCount, withinMs } from '../../../../lib/internal/base.ts'
 import { deadlines, msOf } from '../../../base/topology/deadlines.ts'

@@ -1,5 +1,5 @@
 // MapProbe: the only call that a member makes before it knows that its group is the shard. It changes nothing at the
-// other side, and every member answers it. Version 0.3.0 takes it for a comparison of maps, which only a leader answers.
+// other side, and every member answers it.
 //
 //   request  { name: 'map', isInquiry: true, fields: { digest } }
 //   answer   { member, run: incarnation, fields: { map } }, with the map only if the digests differ
@@ -44,8 +44,7 @@ export class MapProbe {
   /** Whether another process answers as this member of the own shard, at the address in the map. */
   async isRunning(listed: ShardMember): Promise<boolean> {
     const answer = await this.#ask(this.#live.ownId ?? '', listed).catch(() => undefined)
-    const { member = listed.id, run } = fieldsOf(answer)
-    return answer !== undefined && member === listed.id && run !== this.#incarnation
+    return answer !== undefined && answer['member'] === listed.id && answer['run'] !== this.#incarnation
   }
 
   #ask(shardId: string, member: ShardMember): Promise<Fields> {

@@ -76,15 +76,16 @@ export interface BatchHeader {
   readonly number: number
   /**
    * Set if the batch before this one was still in flight. The target accepts it only in this state, because a late batch of
-   * an earlier attempt may have taken the place of that one. `number` is then -1, so that varve 0.7.0 ignores the batch.
+   * an earlier attempt may have taken the place of that one. `number` is then -1.
    */
   readonly after?: Progress
   /** The position after this batch. */
   readonly position: Position
   /** The source's lead, which it has subtracted from the expiry times in this batch (batch.ts). */
   readonly leadMs: number
-  /** The target has to give its database this format first. Version 0.3.0 knows only `hasCollections`, for format 3. */
-  readonly format?: DataFormat
+  /** The target has to give its database this format first. */
+  readonly format: DataFormat
+  /** A target of 0.8.0 ignores `format` without it. */
   readonly hasCollections: boolean
   /** The fragment in this message, which completes the batch. */
   readonly fragment: Fragment
@@ -110,10 +111,10 @@ export type Receiving = {
    * Set if the target has all data, but its time is behind that of the fence. The source calls again after this delay.
    */
   readonly waitMs?: number
-  /** The latest format that the target's cluster version allows. Version 0.3.0 leaves it out, and means 3. */
-  readonly formatMax?: DataFormat
-  /** Whether the target knows `after`. */
-  readonly takesSeveral?: true
+  /** The latest format that the target's cluster version allows. */
+  readonly formatMax: DataFormat
+  /** Without it, a source of 0.8.0 sends one batch at a time. */
+  readonly takesSeveral: true
 }
 
 /** How far the target has come. */

@@ -19,7 +19,6 @@ import {
   declarationsIn,
   declaringSlot,
   hasRestoredDeclarations,
-  needsIndexVersion,
   type SharedDeclaration
 } from '../../../core/store/shard-indexes.ts'
 import { putMarker } from '../../../core/store/shard-state.ts'
@@ -58,7 +57,8 @@ const changesEveryMs = 50
  * batch, but at most this many times.
  */
 const delaysMax = 8
-const notFinalized = `The slots have hash fields with an expiry, which need cluster version ${features.fieldExpiry.clusterVersion} in the target. Upgrade its members, run "varve cluster upgrade finalize" there, and repeat the move.`
+const notFinalized =
+  'The target has not completed an earlier upgrade. Run "varve cluster upgrade finalize" there, and repeat the move.'
 
 /**
  * Before the fence, this aborts the move and tells the target. After the fence, it only asks the target to abort, and
@@ -136,15 +136,14 @@ export class MoveSource {
    * Sends one batch, and waits until the window has room for the next. If the batch has reached the end of the log, it
    * pauses for the rate, or commits the fence once the scan is complete.
    */
-  async #copy({ formatMax = features.collections.format, ...target }: Receiving): Promise<void> {
+  async #copy(target: Receiving): Promise<void> {
+    // A shard of 0.8.0 may still have the cluster version of an earlier release.
+    if (target.formatMax < features.neighbours.format) throw new BrokenStream(notFinalized)
     const task = this.#task
     this.#entries ??= await this.#estimateEntries()
     const before = this.#inFlight.at(-1)?.progress
     const from = (before ?? target).position
     const read = await this.#stream.read(from, this.#inFlight[0])
-    if (read.content.format > formatMax) throw new BrokenStream(notFinalized)
-    if (formatMax < features.hashAndVectorIndexes.format && (await this.#declarations()).length > 0)
-      throw new BrokenStream(needsIndexVersion)
     await this.#send(read, (before ?? target).pieces, before)
     const { position } = read
     const isLast = read.isCurrent && isScanned(position)
@@ -170,8 +169,7 @@ export class MoveSource {
         this.#forgetInFlight()
         return false
       }
-      if (answer.takesSeveral === true) this.#window.accepted(ms)
-      else this.#window.reset()
+      this.#window.accepted(ms)
     }
     return true
   }
@@ -198,7 +196,7 @@ export class MoveSource {
     return this.#task.change((record, move, view) => {
       if (move.step !== 'copying') return record
       if (this.#lagOf(position) > this.#task.batchLimits.entriesMax && ++this.#delays <= delaysMax) return record
-      const givesDeclarations = move.slots[0]?.[0] === declaringSlot && this.#task.context.store.indexes.isOffered
+      const givesDeclarations = move.slots[0]?.[0] === declaringSlot
       if (givesDeclarations && hasRestoredDeclarations(view.workspace))
         throw new Error('The restored shard first has to ask the others for their indexes.')
       // The marker tells the readers of change feeds that the changes of these slots end here.

@@ -9,7 +9,6 @@ import {
   allowedFormat,
   dataFormatOf,
   type Fields,
-  features,
   fieldsOf,
   noBytes,
   type Steps,
@@ -162,7 +161,7 @@ export class MoveTarget {
         { units: batchUnits }
       )
     try {
-      const format = header?.hasCollections ? dataFormatOf(header.format ?? features.collections.format) : 1
+      const format = dataFormatOf(header?.format)
       // Any wait here lets the next batch overtake this one, and the source then has to send that again.
       if (format > store.databases.dataFormat) await store.databases.prepareFormat(format)
       return await orIfLong(decide(), () => writeInSlices(store, writePiece).then(decide))

@@ -156,7 +156,7 @@ export interface Keyspace {
   beforeSystemWrite(): void
 }
 
-/** The indexes of one database, in the state that a command sees. Below cluster version 5 there are none. */
+/** The indexes of one database, in the state that a command sees. */
 export interface KeyspaceIndexes {
   /** Whether a query may show a key, which is latin1 text. Undefined if it may show all. */
   readonly acceptsKey: ((key: string) => boolean) | undefined

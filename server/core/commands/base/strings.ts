@@ -1,7 +1,6 @@
 // What the commands share that use a part of a string, which may be paged
 // (lib/collections/structures/bitmaps/pages.ts). A command that needs all of it calls `read` or `get` of the keyspace.
 
-import { features, supports } from '../../../../lib/internal/base.ts'
 import {
   Bitmap,
   bitmapBytesMax,
@@ -53,13 +52,9 @@ export function entryForBits(db: Keyspace, key: Buffer, use: 'readAny' | 'getAny
   return entry
 }
 
-/** Members of an earlier release cannot store a head, and an index needs the whole value of each write. */
-function allowsPages({ caller, database, workspace, collections }: Keyspace, key: Uint8Array): boolean {
-  const { cluster, indexes } = caller.server.store
-  return (
-    supports(cluster?.version, features.pagedBitmaps) && !indexes.mayCoverValue(workspace, database, key, collections)
-  )
-}
+/** An index needs the whole value of each write. */
+const allowsPages = ({ caller, database, workspace, collections }: Keyspace, key: Uint8Array): boolean =>
+  !caller.server.store.indexes.mayCoverValue(workspace, database, key, collections)
 
 /** Prepares a bit write that makes the string at least this long. @see Bitmap.prepare */
 export function prepareBits(db: Keyspace, bitmap: Bitmap, length: number): Steps<void> {

@@ -161,7 +161,7 @@ function answer(caller: Caller, { version, name }: Hello): Reply {
       [textValue('id'), integerReply(caller.id)],
       [textValue('mode'), textValue(modeOf(caller))],
       [textValue('role'), textValue(role === 'LEADER' ? 'master' : 'replica')],
-      [textValue('modules'), modulesReply(caller.server)],
+      [textValue('modules'), modulesReply()],
       ...(shardId === undefined ? [] : [[textValue('shard'), textValue(shardId)] as const])
     ]
   }

@@ -1,12 +1,11 @@
 // VARVE.IMPORT: the server's part of `varve import --follow`. A batch of commands is stored together with the record
 // that says how far the import has come (store/import-record.ts). Each subcommand may be repeated after a lost reply.
-import { features, putFlags, supports } from '../../../../lib/internal/base.ts'
+import { putFlags } from '../../../../lib/internal/base.ts'
 import { each, fetched, hasFieldExpiry, keyExpiryOf } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, type CommandRequest, wordOf } from '../../../base/protocol/description.ts'
 import { arrayReply, errorReply, missing, ok, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
 import { slotsIn } from '../../../base/topology/shards/map.ts'
 import { allSlots, slotsText } from '../../../base/topology/shards/slot-set.ts'
-import { needsClusterVersion } from '../../store/cluster-version.ts'
 import {
   type ImportRecord,
   importErrors,
@@ -26,8 +25,6 @@ import { smallNumberOf } from '../base/number.ts'
 
 const textBytesMax = 2 ** 20
 const notOwner = errorReply('another import has taken over, or has ended this one', importErrors.notOwner)
-/** An older leader would accept the writes of clients during the import. */
-const notFinalized = errorReply(needsClusterVersion('--follow needs', features.followingImport))
 
 const textAt = (args: Arguments, at: number): string =>
   argument(args, at).length > textBytesMax ? refuse('the state of an import has at most 1 MiB') : String(args[at])
@@ -91,8 +88,7 @@ const claim: Command = {
     const owner = textAt(args, 0)
     const previous = textAt(args, 1)
     const { ownership } = db
-    const { store, activity } = db.caller.server
-    if (!supports(store.cluster?.version, features.followingImport)) return notFinalized
+    const { activity } = db.caller.server
     db.afterWrite(() => activity.importGuard.invalidate())
     let record = importRecordIn(db.workspace)
     if (record?.owner !== owner) {

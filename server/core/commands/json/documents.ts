@@ -1,6 +1,5 @@
 // What the JSON commands share: their definition, their paths, and the documents at their keys.
 
-import { features, supports } from '../../../../lib/internal/base.ts'
 import { fetched } from '../../../../lib/internal/collections.ts'
 import {
   compilePath,
@@ -17,7 +16,6 @@ import { type Arguments, argument, oneKey } from '../../../base/protocol/descrip
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
 import type { Entry } from '../../store/store.ts'
 import { refuse } from '../base/arguments.ts'
-import { noJsonCommands } from '../base/cluster-version.ts'
 import type { Command } from '../base/command.ts'
 import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
 import { bitmapOf, isCollection, valueBytesMax } from '../base/strings.ts'
@@ -43,8 +41,6 @@ export const jsonCommand = (command: JsonCommand): Command => ({
 })
 
 function* run(command: JsonCommand, db: Keyspace, args: Arguments): Steps<Reply> {
-  // Otherwise the commands would come and go with the leader during an upgrade.
-  if (!supports(db.caller.server.store.cluster?.version, features.jsonAndSearch)) return noJsonCommands
   try {
     return yield* command.run(callOn(db, argument(args, 0)), args)
   } catch (error) {

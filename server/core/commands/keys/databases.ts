@@ -1,10 +1,8 @@
 // SELECT, SWAPDB, MOVE and COPY: the commands that name one of the numbered databases, as in Redis.
 
-import { features, supports } from '../../../../lib/internal/base.ts'
 import { collectionOf, copyPagedTo, copyTo, isPaged, trailerOf } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply } from '../../../base/protocol/reply.ts'
-import { needsClusterVersion } from '../../store/cluster-version.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { databaseOf, noSuchDatabase, refuse, syntaxError } from '../base/arguments.ts'
 import { putMovedEntry } from '../base/collections.ts'
@@ -12,8 +10,6 @@ import type { Command } from '../base/command.ts'
 import { bitmapOf } from '../base/strings.ts'
 
 const sameObject = errorReply('source and destination objects are the same')
-/** A member of an earlier release would not notice a swap, and would answer from the wrong database. */
-const notFinalized = errorReply(needsClusterVersion('SWAPDB needs', features.swapDatabases))
 
 export const select: Command = {
   name: 'SELECT',
@@ -42,7 +38,6 @@ export const swapdb: Command = {
   summary: 'Exchanges the contents of two databases.',
   usage: 'index1 index2',
   run: (db, args) => {
-    if (!supports(db.caller.server.cluster?.view.version, features.swapDatabases)) return notFinalized
     const [one, other] = args.map(databaseOf)
     if (typeof one !== 'number' && one !== noSuchDatabase) return errorReply('invalid first DB index')
     if (typeof other !== 'number' && other !== noSuchDatabase) return errorReply('invalid second DB index')

@@ -30,8 +30,7 @@ interface State {
   /** From 0 to 1, which only a complete index has. */
   readonly built: number
   readonly hasFailed: boolean
-  /** A shard with varve 0.4.0 does not report them. */
-  readonly badVectors?: BadVectors
+  readonly badVectors: BadVectors
 }
 
 function* part(db: Keyspace, name: string): Steps<Part<Ranked, State>> {
@@ -88,7 +87,7 @@ const zeros = (names: string, zero: Reply = doubleReply(0)): Record<string, Repl
 
 /** The section of Redis that names the last failure. Only a bad vector has one. */
 function errorsOf(states: readonly State[], failures: Reply): Record<string, Reply> {
-  const last = states.findLast(({ badVectors }) => badVectors?.last !== undefined)?.badVectors?.last
+  const last = states.findLast(({ badVectors }) => badVectors.last !== undefined)?.badVectors.last
   if (last === undefined) return {}
   return {
     'Index Errors': mapReply({
@@ -106,7 +105,7 @@ function reply(parts: readonly Part<Ranked, State>[], name: string, { version }:
   const documents = integerReply(states.reduce((sum, state) => sum + state.documents, 0))
   const built = states.reduce((sum, state) => sum + state.built, 0) / states.length
   const failures = integerReply(
-    states.reduce((sum, { hasFailed, badVectors }) => sum + Number(hasFailed) + (badVectors?.documents ?? 0), 0)
+    states.reduce((sum, { hasFailed, badVectors }) => sum + Number(hasFailed) + badVectors.documents, 0)
   )
   return mapReply({
     index_name: textValue(name),

@@ -8,7 +8,7 @@ import { globOf } from '../../../base/protocol/glob.ts'
 import { errorReply, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'
 import { lastLeaderOf, leads } from '../../../base/topology/view.ts'
 import { isNotificationSetting } from '../../services/notifications/notifications.ts'
-import { quotaPolicies, upgradeAdvice } from '../../services/quota.ts'
+import { quotaPolicies } from '../../services/quota.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import type { ServerView } from '../base/caller.ts'
 import { type Command, refusedCommand } from '../base/command.ts'
@@ -53,7 +53,6 @@ const maxmemoryPolicy: Parameter = {
   set: (text, { activity: { quota } }) => {
     const policy = quotaPolicies.find((name) => name === text.toLowerCase())
     if (policy === undefined) return `argument(s) must be one of the following: ${quotaPolicies.join(', ')}`
-    if (policy !== 'noeviction' && quota.awaitsUpgrade) return upgradeAdvice
     return () => {
       quota.policy = policy
     }

@@ -1,9 +1,7 @@
 // The modules of Redis whose commands varve has built in. Libraries look for them in MODULE LIST, HELLO and INFO.
 
-import { features, supports } from '../../../../lib/internal/base.ts'
 import type { CommandGroup } from '../../../base/protocol/description.ts'
 import { arrayReply, emptyArray, integerReply, mapReply, type Reply, textValue } from '../../../base/protocol/reply.ts'
-import type { ServerView } from '../base/caller.ts'
 import { container } from '../base/container.ts'
 import type { Fields } from './info-text.ts'
 
@@ -20,18 +18,15 @@ export const modules: readonly Module[] = [
   { name: 'ReJSON', version: 2_06_00, group: 'json' }
 ]
 
-const offeredBy = ({ store }: ServerView): readonly Module[] =>
-  supports(store.cluster?.version, features.jsonAndSearch) ? modules : []
-
-export const modulesReply = (server: ServerView): Reply =>
+export const modulesReply = (): Reply =>
   arrayReply(
-    offeredBy(server).map(({ name, version }) =>
+    modules.map(({ name, version }) =>
       mapReply({ name: textValue(name), ver: integerReply(version), path: textValue(''), args: emptyArray })
     )
   )
 
-export const moduleFields = (server: ServerView): Fields =>
-  offeredBy(server).map(({ name, version }) => [
+export const moduleFields = (): Fields =>
+  modules.map(({ name, version }) => [
     'module',
     `name=${name},ver=${version},api=1,filters=0,usedby=[],using=[],options=[]`
   ])
@@ -43,6 +38,6 @@ export const moduleCommand = container({ name: 'MODULE', group: 'server', summar
     flags: ['admin'],
     group: 'server',
     summary: 'The modules of Redis whose commands are built in.',
-    serve: ({ server }) => modulesReply(server)
+    serve: modulesReply
   }
 ])

@@ -3,7 +3,6 @@
 // 1. The sender counts these messages for each member, including those that it drops, and sends the count once a second.
 //    The count travels behind the messages, so a receiver that has fewer has lost one.
 // 2. If the count cannot be sent, the other members pass on that the receiver has lost a message.
-// 3. Members of earlier versions send no counts, so a loss of their messages goes unnoticed.
 //
 // The peer messages of the kind `deliveries` are { run: incarnation, sent, number }, { tell: member } and { isLost: true }.
 

@@ -63,7 +63,6 @@ export class Relay {
     const place = { member, number, follows }
     this.lastNumber = number
     publisher.lastMessage = { id: kind === 'channels' ? { member, number } : { member, number, isOfShard: true }, atMs }
-    // The name of the field differs, so that a version without shard channels drops their messages.
     this.#send(
       kind === 'channels' ? { channel, message, number, follows } : { shardChannel: channel, message, number, follows }
     )

@@ -111,12 +111,8 @@ export class StoreIndexes implements Indexes {
     this.#hooks = { beforeNeighbours: this.#beforeNeighbours, onWritten }
   }
 
-  get isOffered(): boolean {
-    return supports(this.#context.member?.cluster?.version, features.indexes)
-  }
-
   get mayExist(): boolean {
-    return (this.#declaredIn.size > 0 || this.#context.hasApplied()) && this.isOffered
+    return this.#declaredIn.size > 0 || this.#context.hasApplied()
   }
 
   mayExistIn(database: number): boolean {
@@ -143,7 +139,7 @@ export class StoreIndexes implements Indexes {
   }
 
   get areUnmaintained(): boolean {
-    return !this.isOffered && this.#context.hasApplied()
+    return !supports(this.#context.member?.cluster?.version, features.indexes) && this.#context.hasApplied()
   }
 
   markUnmaintained(workspace: Workspace, isShard: boolean): void {
@@ -327,12 +323,8 @@ export class StoreIndexes implements Indexes {
     }
   }
 
-  readonly #beforeNeighbours = ({ name }: IndexRecord): void => {
-    const { databases, member } = this.#context
-    if (!supports(member?.cluster?.version, features.neighbours)) {
-      const subject = `Two integers beyond 2^53 that round to the same 64-bit float in the unique index '${name}' need`
-      throw new StoreError('TOO_LARGE', needsClusterVersion(subject, features.neighbours))
-    }
+  readonly #beforeNeighbours = (): void => {
+    const { databases } = this.#context
     const { format } = features.neighbours
     if (databases.dataFormat < format) throw new CacheMiss(() => databases.prepareFormat(format))
   }

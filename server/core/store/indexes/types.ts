@@ -21,19 +21,18 @@ export interface Indexes {
   readonly units: number
   /** Only in a cluster. Under a single server, the library keeps the snapshots of deleted ranges. */
   readonly deletedRanges: DeletedRanges | undefined
-  readonly isOffered: boolean
   /** If false, the next write has no index to maintain. */
   readonly mayExist: boolean
   /** `mayExist` for one database. A swap counts once it is stored. */
   mayExistIn(database: number): boolean
-  /** It may throw a CacheMiss, and ignores the version of the cluster. */
+  /** It may throw a CacheMiss. */
   catalogIn(source: Source, counter?: WorkCounter): Catalog
   /** The catalog of the applied state. It may wait for the disk. */
   applied(): Catalog
   appliedIds(): number[]
-  /** A cluster of an earlier version writes past the indexes that its first member had as a library. */
+  /** Whether the stored cluster version lacks indexes. Such a cluster wrote past those that its first member had as a library. */
   readonly areUnmaintained: boolean
-  /** Has such indexes built again once the cluster offers them. A shard cannot have a unique one. */
+  /** Has such indexes built again. A shard cannot have a unique one. */
   markUnmaintained(workspace: Workspace, isShard: boolean): void
   /** Whether an index may read the string at a key. */
   mayCoverValue(workspace: Workspace, database: number, key: Uint8Array, counter: WorkCounter): boolean

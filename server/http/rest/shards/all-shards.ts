@@ -48,9 +48,7 @@ const scan: Spread = async (words, shards) => {
   const stamp = stampOf(map)
   // The requests of a user count as one connection.
   const owner = { id: user, user }
-  const text = (words[1] as Buffer).toString('latin1', 0, 64)
-  // The cursor of an earlier release may have more than 64 bits.
-  const given = /^[1-9]\d*$/.test(text) ? text : cursorOf(words[1] as Buffer)
+  const given = cursorOf(words[1] as Buffer)
   if (given === undefined) return new ReplyError('ERR invalid cursor')
   const before = given === '0' ? undefined : given
   const place = before === undefined ? undefined : cursors.find(owner, before, stamp)

@@ -29,24 +29,13 @@ async function answering(replies: readonly string[], port = 0) {
 }
 
 const unknownCommand = "-ERR unknown command 'VARVE.SHARDS', with args beginning with: 'BELONGS'"
-const unknownSubcommand = "-ERR unknown subcommand 'BELONGS'. Try VARVE.SHARDS HELP."
-const noLogin = '-NOAUTH Authentication required.'
-
-function mapReply(id: string, ownId: string): string {
-  const json = JSON.stringify({ ownId, map: { id } })
-  return `$${json.length}\r\n${json}`
-}
 
 test.each([
   ['the shard', [':1'], 'shard'],
   ['another varve', [':0'], 'stranger'],
   ['Redis', [unknownCommand], 'stranger'],
   ['a server that accepts everything', ['+OK'], 'stranger'],
-  ['the shard with 0.4.0', [unknownSubcommand, mapReply('cluster', 'b')], 'shard'],
-  ['another shard with 0.4.0', [unknownSubcommand, mapReply('cluster', 'c')], 'stranger'],
-  ['a fork with 0.4.0', [unknownSubcommand, mapReply('fork', 'b')], 'stranger'],
-  ['0.4.0 without shards', [unknownSubcommand, '$-1'], 'stranger'],
-  ['0.4.0 with a password', [noLogin, noLogin], 'unclear'],
+  ['a server that demands a login', ['-NOAUTH Authentication required.'], 'unclear'],
   ['a connection to itself', ['*1\r\n$12\r\nVARVE.SHARDS'], 'unclear'],
   ['a server whose reply has no end', [`$${2 ** 29}\r\n${'x'.repeat(5 * 2 ** 20)}`], 'unclear'],
   ['a server without room for clients', ['-ERR max number of clients reached'], 'unclear'],

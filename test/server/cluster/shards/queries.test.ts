@@ -162,13 +162,11 @@ test('a part is ended when the client has gone, or the results are too large', a
   expect(names.filter((name) => name === 'query.end')).toHaveLength(4)
 })
 
-test('a shard without cluster version 5 prevents declarations, and gets no slots while indexes exist', async () => {
+test('a shard that has not finalized an earlier upgrade gets no slots', async () => {
   const { site } = await filled()
   const [source, target] = [site.leader('a'), site.leader('b')]
   const a = await callOf(source.port)
   const version = vi.spyOn(target.view, 'version', 'get').mockReturnValue(4)
-  expect(await a('VARVE.INDEX', 'CREATE', 'm')).toMatch(/version 5 in all shards/)
-  expect(namesIn(source)).toEqual(['n'])
   await source.shards.moves.begin({
     id: 'm',
     sourceId: source.shardId,
@@ -177,7 +175,7 @@ test('a shard without cluster version 5 prevents declarations, and gets no slots
     bytesPerSecond: 2 ** 30
   })
   await until(() => source.store.shard?.record?.ended.length)
-  expect(source.store.shard?.record?.ended[0]?.reason).toMatch(/version 5 in all shards/)
+  expect(source.store.shard?.record?.ended[0]?.reason).toMatch(/upgrade finalize/)
   expect(await a('VARVE.COUNT', 'WHERE', 'n', '>', 9)).toBe(10)
   version.mockRestore()
 })

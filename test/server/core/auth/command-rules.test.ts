@@ -130,15 +130,12 @@ describe('commands', () => {
     expect(await ada.next()).toContain('"SET" "a" "1"')
   })
 
-  test('they need cluster version 3, and are there after a restart', async () => {
+  test('they are there after a restart', async () => {
     const records = new Records()
     const users = await Users.open({ records })
     await users.seed('default', Buffer.from('secret'))
-    const change = (text: string, clusterVersion: number) =>
-      users.change('ada', rulesOf(text), { commands, clusterVersion })
-    for (const text of ['+get', '-@dangerous', '%R~a*']) expect(await change(text, 2)).toMatch(/upgrade finalize/)
-    expect(await change('on %RW~a* +@all -@admin', 2)).toBeUndefined()
-    expect(await change('%R~b* -set', 3)).toBeUndefined()
+    for (const text of ['on %RW~a* +@all -@admin', '%R~b* -set'])
+      expect(await users.change('ada', rulesOf(text), { commands })).toBeUndefined()
     expect((await Users.open({ records })).identityOf('ada').access).toEqual(users.identityOf('ada').access)
   })
 })

@@ -131,14 +131,6 @@ test('a login of the console outlasts the replacement, but not a new password', 
   expect(tokens.identityOf(token)).toBeUndefined()
 })
 
-test('a hash needs cluster version 6, also from another shard', async () => {
-  const { users } = await start(`on #${sha256('a')}`)
-  const refusal = /needs cluster version 6.*upgrade finalize/
-  expect(await users.change('bob', rules(`#${sha256('b')}`), { commands, clusterVersion: 5 })).toMatch(refusal)
-  expect(await new Users().replace(users.list(), 5)).toMatch(refusal)
-  expect(await users.change('bob', rules('sanitize-payload >b +get'), { commands, clusterVersion: 5 })).toBeUndefined()
-})
-
 test('a follower accepts the password, and the first login at the leader replaces the hash on all members', async () => {
   const members = new Map<number, Users>()
   const { group, leader, follower } = await startCluster(async (id, { records }) => {

@@ -95,7 +95,7 @@ describe('rules', () => {
     ['~a* %RW~b* &c +@all -@admin', 1],
     ['%R~a* ~%W~b +@read', 2],
     ['~* +@all -@dangerous', 2]
-  ])('%s is stored in version %i, of which varve 0.2.0 opens only 1', async (text, formatVersion) => {
+  ])('%s is stored in version %i', async (text, formatVersion) => {
     const ruled = await applyRules(newUser('ada'), rules(text), commands)
     if (!('user' in ruled)) throw new Error(ruled.fault)
     const stored = JSON.parse(JSON.stringify(encodeUser(ruled.user)))

@@ -268,14 +268,6 @@ describe('in a cluster', () => {
     expect(await countOf(ask, [...keysOf('a', 300), ...keysOf('b', 300)])).toBeLessThan(200)
   })
 
-  test('it waits for cluster version 5', async () => {
-    const { ask } = await waitingCluster({ version: 4 }, { evictionPolicy: 'allkeys-lru' })
-    expect(await ask(1, 'CONFIG SET maxmemory-policy allkeys-lfu')).toContain('upgrade finalize')
-    await ask(1, 'SET a 1')
-    await ask(1, 'CONFIG SET maxmemory 1')
-    expect([await ask(1, 'SET b 1'), await ask(1, 'EXISTS a')]).toEqual([expect.stringMatching(/^-OOM/), ':1'])
-  })
-
   test.each(['fenced', 'receiving'] as const)('a shard keeps the keys of a move at the step %s', async (step) => {
     const { cluster, members, ask } = await waitingCluster({ version: 5 }, lru)
     await ask(1, 'MSET {a} 1 {b} 1')

@@ -247,16 +247,6 @@ test('followers forward the writes and answer the reads, also after a change of 
   expect(await ask(await successor(), 'JSON.ARRPOP d')).toBe('$3 3.5')
 })
 
-test('a cluster offers the commands and their category from version 5 on', async () => {
-  const { ask } = await waitingCluster({ version: 4 })
-  for (const [id, line] of [
-    [1, 'ACL SETUSER ada +@json'],
-    [2, 'JSON.SET d $ 1'],
-    [3, 'JSON.GET d']
-  ] as const)
-    expect(await ask(id, line)).toMatch(/need cluster version 5.*upgrade finalize/)
-})
-
 test('SCAN with TYPE ReJSON-RL lists the values that are read as an object or an array', async () => {
   const ask = await start()
   const long = JSON.stringify(Array(100_000).fill(1))

@@ -5,7 +5,6 @@ import { open, VarveError } from '../../../../lib/index.ts'
 import { needsRequests } from '../../../../server/core/store/signals.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { scratch } from '../../../support/directory.ts'
-import { ServedMembers } from '../../cluster/support/served-members.ts'
 import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
 import { callOf, outcomeOf, type Words } from '../../support/decoding-client.ts'
 import { declaring, pipeline, schemaField, settled, transaction, withProbes } from '../../support/index-probes.ts'
@@ -267,10 +266,5 @@ describe('in a cluster', () => {
     await records.put('indexes', { formatVersion: 1 })
     expect(await (await callOf(group.port(1)))('SET', 'a', 1)).toBe('OK')
     expect(await records.list('index-complete:')).toEqual([])
-  })
-
-  test('indexes need cluster version 5', async () => {
-    const group = await ServedMembers.start(1, { version: 4 }, withProbes)
-    expect(await (await callOf(group.port(1)))(...byTag)).toMatch(/indexes need cluster version 5/)
   })
 })

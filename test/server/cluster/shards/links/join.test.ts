@@ -11,9 +11,6 @@ test('a cluster becomes the first shard with its keys, and unsharded again', asy
   const a = (await ServedShards.unsharded({ a: 1 })).member('a')
   const ask = await connectTo({ port: a.port })
   await ask('MSET x 1 y 2')
-  const version = vi.spyOn(a.view, 'version', 'get').mockReturnValue(3)
-  await expect(a.shards.found('a')).rejects.toThrow(/cluster version 4.*upgrade finalize/)
-  version.mockRestore()
   await a.shards.found('a', true)
   expect(await ask('VARVE.SHARDS MAP')).toBe('$-1')
 

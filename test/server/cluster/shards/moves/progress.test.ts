@@ -44,14 +44,6 @@ describe('with a round trip of 100 ms', () => {
     expect((await distant()).roundTrips).toBeLessThan(40)
   })
 
-  test('a target of an earlier release gets one batch at a time', async () => {
-    const { calls } = await distant(async (call) => {
-      const { takesSeveral: _, ...fields } = (await call.deliver()).fields
-      return { fields }
-    })
-    expect(calls.filter((call) => batchOf(call)?.after !== undefined)).toEqual([])
-  })
-
   test('batches that are lost, repeated or overtaken leave no gap', async () => {
     const random = randomOf(1)
     let late: Call | undefined
