@@ -56,9 +56,8 @@ function printStatus(state: ClusterState): void {
     lag === null ? '' : `lag ${lag}`
   ])
   for (const line of alignedRows(rows)) print(line)
-  if (health === undefined) print('health not checked: this server runs varve 0.5.0 or earlier')
-  else print(`${health.verdict.replace('-', ' ')}: ${health.summary}`)
-  for (const { text } of health?.findings ?? []) print(`  ${text}`)
+  print(`${health.verdict.replace('-', ' ')}: ${health.summary}`)
+  for (const { text } of health.findings) print(`  ${text}`)
   const plain = members.filter(({ encrypted }) => encrypted === false).map(({ name }) => name)
   if (hasEncrypted && plain.length > 0)
     print(

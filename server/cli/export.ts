@@ -3,7 +3,6 @@
 import { extname } from 'node:path'
 import { Command, Option } from 'commander'
 import type { Database } from '../../lib/index.ts'
-import type { ImportPhase } from '../core/store/import-record.ts'
 import { importPhaseIn } from '../core/store/open-import.ts'
 import { checkChoice, refuseOtherDatabases } from '../migration/export/choice.ts'
 import { Counts } from '../migration/export/counts.ts'
@@ -117,40 +116,40 @@ function report(done: Done): void {
   if (skippedCollections > 0) say(`Skipped ${plural(skippedCollections, 'collection')}.`)
 }
 
-type Phases = readonly (ImportPhase | undefined)[]
-
 const plainNote = 'The database is encrypted, but the export is not.'
 
-async function phasesOfServers(servers: readonly { readonly wire: Wire }[]): Promise<Phases> {
+async function warnOfServers(servers: readonly { readonly wire: Wire }[]): Promise<void> {
   if ((await Promise.all(servers.map(({ wire }) => isEncryptedAt(wire)))).includes(true)) say(plainNote)
-  return importPhasesOf(servers)
+  warnOfImport(await importPhasesOf(servers), 'export')
 }
 
-async function phasesOfDirectory(db: Database<Buffer, Buffer>): Promise<Phases> {
+/** Warns of a directory, and converts the times of its open import. A server converts them by itself. */
+async function conversionIn(db: Database<Buffer, Buffer>): Promise<(pages: Pages) => Pages> {
   if (db.stats().encryption.isEncrypted) say(plainNote)
-  return [await importPhaseIn(db)]
+  return warnOfImport([await importPhaseIn(db)], 'export') ? withTrueTimes : (pages) => pages
 }
-
-/** REQUIRES: the phases were read before the snapshot was taken, because the import may end at any time. */
-const conversionFor = (phases: Phases): ((pages: Pages) => Pages) =>
-  warnOfImport(phases, 'export') ? withTrueTimes : (pages) => pages
 
 function withDataset(flags: ExportFlags, use: (dataset: Dataset) => Promise<Done>): Promise<Done> {
   const choice = { database: flags.db, space: flags.space, range: rangeOf(flags) }
   const pin = (wire: Wire) => datasetOfServer(wire, choice, true)
-  const useWith = (phases: Phases) => {
-    const convert = conversionFor(phases)
-    return (dataset: Dataset) => use({ ...dataset, open: (database) => dataset.open(database).then(convert) })
+  if (flags.dir !== undefined) {
+    return withDirectory(flags.dir, true, async (db) => {
+      const convert = await conversionIn(db)
+      const dataset = await datasetOfDirectory(db, choice)
+      return use({ ...dataset, open: (database) => dataset.open(database).then(convert) })
+    })
   }
-  return flags.dir === undefined
-    ? withServerOrShards(
-        flags,
-        async (wire) => useWith(await phasesOfServers([{ wire }]))(await datasetOfServer(wire, choice)),
-        async (shards) => withDatasetOfShards(shards, choice.range, pin, useWith(await phasesOfServers(shards)))
-      )
-    : withDirectory(flags.dir, true, async (db) =>
-        useWith(await phasesOfDirectory(db))(await datasetOfDirectory(db, choice))
-      )
+  return withServerOrShards(
+    flags,
+    async (wire) => {
+      await warnOfServers([{ wire }])
+      return use(await datasetOfServer(wire, choice))
+    },
+    async (shards) => {
+      await warnOfServers(shards)
+      return withDatasetOfShards(shards, choice.range, pin, use)
+    }
+  )
 }
 
 async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done>): Promise<Done> {
@@ -161,8 +160,8 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
       flags,
       async (wire) => {
         if (flags.db === undefined) refuseOtherDatabases(await filledDatabases(wire))
-        const convert = conversionFor(await phasesOfServers([{ wire }]))
-        return await use(convert(await pagesOfServer(wire, range)))
+        await warnOfServers([{ wire }])
+        return await use(await pagesOfServer(wire, range))
       },
       async (shards) => {
         if (flags.db === undefined)
@@ -177,16 +176,14 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
             open: async () => pages
           }
         }
-        const convert = conversionFor(await phasesOfServers(shards))
-        return await withDatasetOfShards(shards, range, pin, async ({ open }) =>
-          use(convert(await open(flags.db ?? 0)))
-        )
+        await warnOfServers(shards)
+        return await withDatasetOfShards(shards, range, pin, async ({ open }) => use(await open(flags.db ?? 0)))
       }
     )
   }
   return await withDirectory(dir, true, async (db) => {
     await checkChoice(db, { space, database: flags.db }, false)
-    const convert = conversionFor(await phasesOfDirectory(db))
+    const convert = await conversionIn(db)
     return await use(convert(await pagesOfSpace(db, await spaceOf(db, space, flags.db))))
   })
 }

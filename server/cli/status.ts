@@ -48,7 +48,7 @@ async function fieldsOfShard(wire: Wire): Promise<Field[]> {
   ]
 }
 
-/** Leaves out what an older server lacks, and what the user may not see. */
+/** Leaves out what the user may not see. */
 async function fieldsOfInfo(wire: Wire, hasLeader: boolean): Promise<Field[]> {
   const info = textIn(await wire.call('INFO').catch(unlessRefused))
   if (info === undefined) return []

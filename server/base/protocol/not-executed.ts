@@ -78,7 +78,7 @@ export const leaderInReadOnly = (code: string, message: string): string | undefi
 
 // After the following replies, a client sends the request in a form that the server accepts.
 
-/** Whether the server is of a release without the command. */
+/** Whether the server lacks the command, as Redis lacks those of varve. */
 export const lacksCommand = (code: string | undefined, message: string): boolean =>
   code === 'ERR' && /^unknown command/i.test(message)
 

@@ -18,50 +18,34 @@ import { slotOf } from '../../base/topology/slots.ts'
 import { recordIn } from '../../cluster/shards/copies/directory.ts'
 import type { KeySpace } from '../../core/store/databases.ts'
 import { systemDatabase } from '../../core/store/store.ts'
-import { isUnknownOption, type KeyRange, type PageEntry, pagesOf } from '../../tooling/connection/range.ts'
+import { type KeyRange, type PageEntry, pagesOf } from '../../tooling/connection/range.ts'
 import type { Wire } from '../../tooling/connection/wire.ts'
-import { say } from '../../tooling/terminal/output.ts'
 
 /** Returns the pages of a range from its beginning, at each call. */
 export type Pages = (range: KeyRange) => AsyncIterable<readonly PageEntry[]>
 
 /** Takes a snapshot on the connection, which keeps it for all pages. */
 export async function pagesOfServer(wire: Wire, range: KeyRange, isShard = false): Promise<Pages> {
-  const hasSnapshot = await pin(wire, range, 'KEYS', isShard)
-  if (!hasSnapshot)
-    say('This server is older than the command and has no snapshots: writes during the export may appear in part.')
-  const options = hasSnapshot ? await pinnedOptions(wire, range) : []
+  await pin(wire, range, 'KEYS', isShard)
+  const options = await pinnedOptions(wire, range)
   return (part) => pagesOf(wire, part, 'times', options)
 }
 
 /** The options of PAGE for the snapshot that `pin` has taken. They have FIELDTIMES only if fields may expire in it. */
 export async function pinnedOptions(wire: Wire, { from, to }: KeyRange): Promise<string[]> {
-  try {
-    if (Number(await wire.call('PAGE', from, to, 'FORMAT')) >= features.fieldExpiry.format)
-      return ['PINNED', 'FIELDTIMES']
-  } catch (error) {
-    if (!isUnknownOption(error)) throw error
-  }
-  return ['PINNED']
+  const format = Number(await wire.call('PAGE', from, to, 'FORMAT'))
+  return format >= features.fieldExpiry.format ? ['PINNED', 'FIELDTIMES'] : ['PINNED']
 }
 
-/**
- * Takes a snapshot, with RDB of all databases. Returns false if the server is too old for that; it then has only strings.
- * Without `isShard`, a server refuses unless it has all slots.
- */
+/** Takes a snapshot, with RDB of all databases. Without `isShard`, a server refuses unless it has all slots. */
 export async function pin(
   wire: Wire,
   { from, to }: KeyRange,
   form: 'KEYS' | 'RDB',
   isShard: boolean
 ): Promise<boolean> {
-  try {
-    await wire.call('PAGE', from, to, form, 'PIN', 'COUNT', 1, ...(isShard ? ['WITHSLOTS'] : []))
-    return true
-  } catch (error) {
-    if (isUnknownOption(error)) return false
-    throw error
-  }
+  await wire.call('PAGE', from, to, form, 'PIN', 'COUNT', 1, ...(isShard ? ['WITHSLOTS'] : []))
+  return true
 }
 
 const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 } as const

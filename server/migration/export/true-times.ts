@@ -1,5 +1,4 @@
-// Gives the entries of an export their true expiry times while an import is open. A directory and a server of 0.4.0
-// return shifted times. A true time is never in their range, so it does no harm that a later server has converted them.
+// Gives the entries of a directory their true expiry times while an import is open, which has shifted the stored ones.
 import type { HashField } from '../../../lib/internal/collections.ts'
 import { releasedTime } from '../../core/store/import-record.ts'
 import { shiftedFields } from '../../core/store/true-times.ts'

@@ -93,7 +93,7 @@ export class CoveredStrings {
     return undefined
   }
 
-  /** The import does not need the list, which an earlier release or the rights of the user may refuse. */
+  /** The import does not need the list, which the rights of the user may refuse. */
   async #load(place: Place): Promise<void> {
     const statuses = await this.#list(place).catch(() => [])
     const indexes = statuses.flatMap(({ name, declaration }): JsonIndex[] => {

@@ -1,4 +1,4 @@
-// Reads the reply of VARVE.CLUSTER STATUS. Fields that a server of the first release does not send are undefined.
+// Reads the reply of VARVE.CLUSTER STATUS.
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { CatchUpObstacle } from '../../base/topology/catch-up.ts'
 import type { Assessment, Verdict } from '../../base/topology/health/assessment.ts'
@@ -44,9 +44,9 @@ export interface MemberState {
   readonly version: number | undefined
   /** The version of its package. Undefined if it has not been reached, or it or the member that answered runs 0.8.0 or earlier. */
   readonly release: string | undefined
-  /** Undefined if the member is offline, or runs a version that does not say. */
+  /** Undefined if the member is offline. */
   readonly encrypted: boolean | undefined
-  /** How long a sync of its log takes. Undefined if it has not synced for a minute, is offline, or does not say. */
+  /** How long a sync of its log takes. Undefined if it has not synced for a minute, or is offline. */
   readonly syncMs: number | undefined
   readonly slowDisk: boolean | undefined
 }
@@ -69,8 +69,7 @@ export interface ClusterState {
   readonly recoveries: readonly Record<string, string | number>[] | undefined
   /** The join tokens that are neither used nor expired. */
   readonly tokens: readonly Record<string, string | number>[] | undefined
-  /** Undefined for a server of varve 0.5.0 or earlier. */
-  readonly health: Assessment | undefined
+  readonly health: Assessment
 }
 
 const numberIn = (reply: ReplyValue | undefined): number | undefined => (typeof reply === 'number' ? reply : undefined)
@@ -96,7 +95,7 @@ export async function askState(wire: Wire): Promise<ClusterState> {
     drained: textIn(fields.get('drained')),
     recoveries: records('recoveries'),
     tokens: records('tokens'),
-    health: fields.has('health') ? healthIn(mapIn(fields.get('health'))) : undefined
+    health: healthIn(mapIn(fields.get('health')))
   }
 }
 

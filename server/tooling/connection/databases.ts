@@ -25,7 +25,7 @@ export async function filledDatabases(wire: Wire): Promise<number[]> {
   }
   // Without a login, the server would close the connection after the many refusals below.
   await wire.call('SELECT', 0)
-  // A server of the first release refuses all databases but 0. The caller's next request meets any other error again.
+  // The caller's next request meets any lasting error again.
   const found = await Promise.all(databaseIndexes.map((database) => hasKeys(database).catch(() => false)))
   await wire.call('SELECT', 0)
   return databaseIndexes.filter((database) => found[database])

@@ -1,7 +1,6 @@
 // Reads key ranges of a server page by page, and formats keys and values as text.
 import { Option } from 'commander'
 import { keyAfter, noBytes, prefixEnd } from '../../../lib/internal/base.ts'
-import { lacksOption } from '../../base/protocol/not-executed.ts'
 import { printable, textOrBase64 } from '../../base/protocol/printable.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
@@ -10,7 +9,7 @@ import type { Framing } from '../../base/rdb/output.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { elementJson, elementsIn, type Part, type StoredCollection, timedFieldsIn } from './collections.ts'
 import { bytesIn, itemsIn } from './replies.ts'
-import { isReplyError, type Wire } from './wire.ts'
+import type { Wire } from './wire.ts'
 
 export { printable, textOrBase64 }
 
@@ -120,21 +119,9 @@ async function* portionsAt(wire: Wire, key: Buffer, ...options: string[]): Async
   }
 }
 
-/** Whether a server is too old for an option of PAGE. */
-export const isUnknownOption = (error: unknown): boolean =>
-  isReplyError(error) && lacksOption(error.word, error.message)
-
-/** Returns the items of a page that includes collections, unless the server is of a version without them. */
-export async function callPage(wire: Wire, ...words: readonly RequestArgument[]): Promise<readonly ReplyValue[]> {
-  try {
-    if (!withoutTypes.has(wire)) return itemsIn(await wire.call('PAGE', ...words, 'COLLECTIONS'))
-  } catch (error) {
-    if (!isUnknownOption(error)) throw error
-    withoutTypes.add(wire)
-  }
-  return itemsIn(await wire.call('PAGE', ...words))
-}
-const withoutTypes = new WeakSet<Wire>()
+/** Returns the items of a page that includes collections. */
+export const callPage = async (wire: Wire, ...words: readonly RequestArgument[]): Promise<readonly ReplyValue[]> =>
+  itemsIn(await wire.call('PAGE', ...words, 'COLLECTIONS'))
 
 /**
  * Yields the entries of a range in key order. Concurrent writes may or may not be included, unless `options` has PINNED

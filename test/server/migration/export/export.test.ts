@@ -2,14 +2,10 @@
 // directories and in their spaces.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { open } from '../../../../lib/index.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import type { StoreOperation } from '../../../../server/core/store/store.ts'
-import { datasetOfServer } from '../../../../server/migration/export/dataset.ts'
-import { pagesOfServer } from '../../../../server/migration/export/sources.ts'
-import { rangeOf } from '../../../../server/tooling/connection/range.ts'
-import type { Wire } from '../../../../server/tooling/connection/wire.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { expectMode } from '../../../support/modes.ts'
@@ -116,50 +112,6 @@ test.each(['jsonl', 'csv'])('an import of %s restores random entries, on a serve
   expect(db.spaces()).toEqual(['restored'])
   expect(await db.keys().all()).toEqual([])
   await db.close()
-})
-
-test('an export of an older server says that it has no snapshots', async () => {
-  const requests: unknown[][] = []
-  const wire = {
-    call: async (...parts: unknown[]) => {
-      requests.push(parts)
-      if (parts.includes('PIN') || parts.includes('COLLECTIONS'))
-        throw Object.assign(new Error('syntax error'), { code: 'ERR_REPLY', word: 'ERR' })
-      return [0, Buffer.from('a'), Buffer.from('1'), -1]
-    }
-  } as unknown as Wire
-  const said = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
-  const range = { from: Buffer.alloc(0), to: Buffer.alloc(0), isReverse: false, limit: Number.POSITIVE_INFINITY }
-  const pages = await pagesOfServer(wire, range)
-  expect(said.mock.calls).toEqual([[expect.stringContaining('has no snapshots')]])
-  said.mockRestore()
-  for await (const page of pages(range)) expect(page.map(({ key }) => key.toString())).toEqual(['a'])
-  expect(requests.at(-1)).not.toContain('PINNED')
-})
-
-test('a server of 0.2.0 gives each of its databases a snapshot of its own', async () => {
-  const requests: string[] = []
-  let database: unknown = 0
-  const call = async (...parts: unknown[]) => {
-    requests.push(parts.join(' ').replace(/ +/g, ' '))
-    if (parts.includes('RDB') || parts.includes('COLLECTIONS'))
-      throw Object.assign(new Error('syntax error'), { code: 'ERR_REPLY', word: 'ERR' })
-    if (parts[0] === 'SELECT') database = parts[1]
-    if (parts[0] === 'SCAN') return [0, database === 0 || database === 2 ? ['a'] : []]
-    return parts[0] === 'PAGE' ? [0, Buffer.from('a'), Buffer.from('1'), -1] : []
-  }
-  const said = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
-  const range = rangeOf({})
-  const dataset = await datasetOfServer({ call } as unknown as Wire, { database: undefined, space: undefined, range })
-  expect([dataset.databases, said.mock.calls]).toEqual([[0, 2], [[expect.stringContaining('a moment of its own')]]])
-  said.mockRestore()
-  requests.length = 0
-  for await (const page of (await dataset.open(2))(range)) expect(page).toHaveLength(1)
-  expect([requests[0], requests[1], requests.at(-1)]).toEqual([
-    'SELECT 2',
-    'PAGE KEYS PIN COUNT 1',
-    'PAGE TIMES PINNED COUNT 1000'
-  ])
 })
 
 test('a space needs a data directory, and commands need a server', async () => {

@@ -7,7 +7,7 @@
 import type { Endpoint } from '../../../../base/net/addresses.ts'
 import type { Info } from '../live/nodes.ts'
 
-/** A point in the replication stream of a master. In a cluster, its optional fields are stored from version 6 on. */
+/** A point in the replication stream of a master. A stored one may lack the optional fields. */
 export interface Position {
   /** The replication id. */
   readonly id: string

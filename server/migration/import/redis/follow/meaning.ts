@@ -6,7 +6,6 @@ import type { ReplyValue } from '../../../../base/protocol/resp-replies.ts'
 import { jsonTypeName } from '../../../../base/rdb/json/read-document.ts'
 import type { RdbCollection } from '../../../../base/rdb/read-value.ts'
 import { registersOf } from '../../../../core/commands/hyperloglog/sketch.ts'
-import { type Expiring, releasedTime } from '../../../../core/store/import-record.ts'
 import { elementsOf, valueOfDump } from './requests.ts'
 
 export type Difference = 'missing' | 'extra' | 'type' | 'expiry' | 'value'
@@ -37,11 +36,9 @@ interface Content {
   readonly value: Value
 }
 
-interface Side {
+interface Reading {
   /** The clock of the source. */
   readonly nowMs: number
-  /** A target of 0.4.0 replies with shifted times. */
-  readonly trueTime: (timeMs: number, of: Expiring) => number
   readonly isDocument: boolean
 }
 
@@ -52,9 +49,9 @@ export function differenceOf(
   nowMs: number,
   hasSorted = false
 ): Difference | Deviation | undefined {
-  const isDocument = String(sourceRow[0]) === jsonTypeName
-  const source = contentOf(sourceRow, { nowMs, trueTime: (ms) => ms, isDocument })
-  const target = contentOf(targetRow, { nowMs, trueTime: releasedTime, isDocument })
+  const reading = { nowMs, isDocument: String(sourceRow[0]) === jsonTypeName }
+  const source = contentOf(sourceRow, reading)
+  const target = contentOf(targetRow, reading)
   if (source === undefined) return target && 'extra'
   if (target === undefined) return source.value.form === 'bytes' && isZeros(source.value.bytes) ? 'padding' : 'missing'
   if (source.type !== target.type) return 'type'
@@ -67,17 +64,17 @@ export function differenceOf(
 const inOrder = (value: Value): Value => (value.form === 'texts' ? textsOf(value.texts.toSorted()) : value)
 
 /** Undefined if the key is missing. So is one that has expired, because the source may not have sent its deletion yet. */
-function contentOf([type, time, read]: Row, side: Side): Content | undefined {
-  const expiry = side.trueTime(Number(time), 'key')
-  if (expiry !== -1 && expiry <= side.nowMs) return undefined
-  const value = Buffer.isBuffer(read) ? meaningOf(valueOfDump(read), side) : textsOf([String(read)])
+function contentOf([type, time, read]: Row, reading: Reading): Content | undefined {
+  const expiry = Number(time)
+  if (expiry !== -1 && expiry <= reading.nowMs) return undefined
+  const value = Buffer.isBuffer(read) ? meaningOf(valueOfDump(read), reading) : textsOf([String(read)])
   return value && { type: String(type).replace(jsonTypeName, 'string'), expiry, value }
 }
 
 const textsOf = (texts: readonly string[]): Value => ({ form: 'texts', texts })
 
 /** Undefined for a hash whose fields have all expired. */
-function meaningOf(value: Buffer | RdbCollection, { nowMs, trueTime, isDocument }: Side): Value | undefined {
+function meaningOf(value: Buffer | RdbCollection, { nowMs, isDocument }: Reading): Value | undefined {
   if (Buffer.isBuffer(value)) return isDocument ? textsOf([documentTextOf(value)]) : { form: 'bytes', bytes: value }
   if (value.type === 'sortedSet') {
     const scores = new Map<string, number>()
@@ -88,8 +85,7 @@ function meaningOf(value: Buffer | RdbCollection, { nowMs, trueTime, isDocument 
   for (const element of elementsOf(value)) {
     // Redis does not replicate each consumer that has no pending entries.
     if ('kind' in element && element.kind === 'consumer') continue
-    const expiresAt =
-      'expiresAt' in element && element.expiresAt !== undefined ? trueTime(element.expiresAt, 'field') : Infinity
+    const expiresAt = 'expiresAt' in element && element.expiresAt !== undefined ? element.expiresAt : Infinity
     const items = itemsOf('kind' in element ? replicatedPart(element) : element) as readonly Buffer[]
     if (expiresAt > nowMs) texts.push(`${items.map(textOf).join('')}${expiresAt}`)
   }

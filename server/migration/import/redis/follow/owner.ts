@@ -50,16 +50,15 @@ export class Owner {
     check?: (claimed: readonly ImportRecord[]) => Promise<void>
   ): Promise<Writers> {
     this.#lender ??= records.find((record) => record?.owner.startsWith(this.#name) === false)?.owner
-    const claimed: [TargetConnection, ImportRecord, boolean][] = []
+    const claimed: [TargetConnection, ImportRecord][] = []
     for (const [at, connection] of connections.entries()) {
-      const storesDetails = await connection.storesDetails()
       const owner = `${this.#name}/${this.#claims++}`
       const reply = await connection.call('VARVE.IMPORT', 'CLAIM', owner, records[at]?.owner ?? '')
-      claimed.push([connection, JSON.parse(String(reply)) as ImportRecord, storesDetails])
+      claimed.push([connection, JSON.parse(String(reply)) as ImportRecord])
     }
     this.#hasClaimed = true
     await check?.(claimed.map(([, record]) => record))
-    const writers = claimed.map(([connection, record, details]) => new Writer(connection, record, details, attempt))
+    const writers = claimed.map(([connection, record]) => new Writer(connection, record, attempt))
     return new Writers(writers, attempt)
   }
 

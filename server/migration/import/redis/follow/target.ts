@@ -1,7 +1,6 @@
 // The target of a following import: a connection and a writer for each shard. A server or a cluster without shards
 // counts as one shard.
 
-import { features, supports } from '../../../../../lib/internal/base.ts'
 import { endpointText } from '../../../../base/net/addresses.ts'
 import { type CommandRequest, keysOf, wordOf } from '../../../../base/protocol/description.ts'
 import { lacksCommand } from '../../../../base/protocol/not-executed.ts'
@@ -15,7 +14,7 @@ import { slotCount, slotOf } from '../../../../base/topology/slots.ts'
 import { commands } from '../../../../core/commands/table.ts'
 import { type ImportPhase, type ImportRecord, importErrors, phaseOf } from '../../../../core/store/import-record.ts'
 import { databaseIndexes } from '../../../../core/store/store.ts'
-import { itemsIn, mapIn, textIn } from '../../../../tooling/connection/replies.ts'
+import { itemsIn, textIn } from '../../../../tooling/connection/replies.ts'
 import { isTemporary } from '../../../../tooling/connection/retry.ts'
 import { mapAt, targetOfMember } from '../../../../tooling/connection/shards.ts'
 import { isReplyError, type Target, type Wire } from '../../../../tooling/connection/wire.ts'
@@ -124,14 +123,6 @@ export class TargetConnection {
     return record
   }
 
-  /** Whether the optional fields of a `Position` may be stored. */
-  async storesDetails(): Promise<boolean> {
-    // A server without a cluster answers with ERR.
-    const orNull = (error: unknown) => (isReplyError(error) && error.word === 'ERR' ? null : Promise.reject(error))
-    const status = await this.use((wire) => wire.call('VARVE.CLUSTER', 'STATUS').catch(orNull))
-    return status === null || supports(Number(mapIn(status).get('version')), features.importSourceFacts)
-  }
-
   isMovingSlots(): Promise<boolean> {
     return this.use(async (wire) => {
       if ((await mapAt(wire)) === undefined) return false
@@ -168,7 +159,10 @@ function explained(error: unknown, member: Target): Error {
   if (error.word === importErrors.notApplied || reason.startsWith('Protocol error')) return notApplied(reason)
   if (error.word === 'DUPLICATE') return notApplied(`a write: ${reason}`)
   if (!lacksCommand(error.word, reason) || !reason.includes("'VARVE.IMPORT'")) return connectionExit(error, member)
-  return exit(exitCodes.failed, `The target ${endpointText(member)} is no varve, or too old for --follow. Upgrade it.`)
+  return exit(
+    exitCodes.failed,
+    `The target ${endpointText(member)} is no varve. Give --host and --port of a varve server.`
+  )
 }
 
 /** The progress of the import in one shard. It is stored as JSON in `ImportRecord.state`. */
@@ -188,9 +182,6 @@ interface State {
 
 export const stateOf = (record: ImportRecord | undefined): State | undefined =>
   record?.state ? (JSON.parse(record.state) as State) : undefined
-
-const withoutDetails = (key: string, value: unknown): unknown =>
-  key === 'writeOffset' || key === 'origin' ? undefined : value
 
 interface Batch {
   readonly words: readonly RequestArgument[]
@@ -215,7 +206,6 @@ export class Writer {
   state: State
   /** The state that the shard has acknowledged. */
   stored: State
-  readonly #storesDetails: boolean
   readonly #attempt: FollowAttempt
   readonly #batches: Batch[] = []
   #queuedBytes = 0
@@ -227,10 +217,9 @@ export class Writer {
   #isSending = false
 
   /** `record` is the reply to CLAIM. */
-  constructor(connection: TargetConnection, record: ImportRecord, storesDetails: boolean, attempt: FollowAttempt) {
+  constructor(connection: TargetConnection, record: ImportRecord, attempt: FollowAttempt) {
     this.connection = connection
     this.record = record
-    this.#storesDetails = storesDetails
     this.#attempt = attempt
     this.#number = record.batch
     this.stored = stateOf(record) ?? { phase: 'copying', stamp: record.stamp, positions: beforeAnyHistory }
@@ -280,7 +269,7 @@ export class Writer {
 
   #seal(): void {
     const state = { ...this.state, positions: { ...this.state.positions } }
-    const text = JSON.stringify(state, this.#storesDetails ? undefined : withoutDetails)
+    const text = JSON.stringify(state)
     const head: RequestArgument[] = ['VARVE.IMPORT', 'APPLY', this.record.owner, ++this.#number, text]
     this.#batches.push({ words: head.concat(this.#words), bytes: this.#bytes, state })
     this.#queuedBytes += this.#bytes
