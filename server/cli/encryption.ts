@@ -101,7 +101,7 @@ function newKeyOf({ newKeyFile }: Flags): Buffer {
 }
 
 /** The names of a server's temporary files by their folder. A program may keep other files in the directory. */
-const temporaryNames = { incoming: /^[\da-f]+\.sst$/, requests: /^[\da-f]{8}-[\da-f-]{27}(\.|$)/ }
+const temporaryNames = { incoming: /^[\da-f]+\.sst$/, requests: /^(pin-)?[\da-f]{8}-[\da-f-]{27}(\.|$)/ }
 
 /** Removes what a killed server has left in the former form. The lock keeps a server from starting meanwhile. */
 async function tidied<Result>(dir: string, key: KeyOption, result: Result): Promise<Result> {

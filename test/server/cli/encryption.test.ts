@@ -1,4 +1,5 @@
 // The command line and the server with encrypted data directories.
+import { randomUUID } from 'node:crypto'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -119,7 +120,8 @@ test('varve config shows no key, and does not take it for a file', async () => {
 
 test('encrypt, rekey and decrypt keep the data, remove temporary files and name what stays', async () => {
   const dir = await directoryWith(undefined)
-  for (const folder of ['lost/1', 'expiries', 'varve-copy-1'])
+  const requested = ['', 'pin-'].map((prefix) => `requests/${prefix}${randomUUID()}`)
+  for (const folder of ['lost/1', 'expiries', 'varve-copy-1', ...requested])
     cpSync(await directoryWith(undefined), join(dir, folder), { recursive: true })
   mkdirSync(join(dir, 'incoming'))
   for (const name of ['0a.sst', 'notes.txt']) writeFileSync(join(dir, 'incoming', name), name === '0a.sst' ? mark : '')
