@@ -1,5 +1,7 @@
 // The table of features, last part: collections in a cluster. test/server/core/collections/keys.test.ts has the first part.
+
 import { expect, test, vi } from 'vitest'
+import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { MemberView } from '../../../server/cluster/member/view.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { ServedMembers } from '../../server/cluster/support/served-members.ts'
@@ -24,54 +26,34 @@ import { idsOfHeads, idsOfSubkeys } from '../../server/core/collections/support/
 import { type Call, callOf, outcomeOf } from '../../server/support/decoding-client.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
-async function start(version: number) {
-  const cluster = await ServedMembers.start(1, { version, engine: { memtableBytes: 64 << 10 } })
+async function start() {
+  const cluster = await ServedMembers.start(1, { version: newestClusterVersion, engine: { memtableBytes: 64 << 10 } })
   const calls = await Promise.all([1, 2, 3].map((id) => callOf(cluster.server(id).address.port)))
   return { cluster, members: cluster.members, calls: calls as [Call, Call, Call] }
 }
 
-test('before cluster version 3, every member refuses to create a collection, and says what to do', async () => {
-  const { calls } = await start(2)
+test('all members read a long bitmap', async () => {
+  const { cluster, members, calls } = await start()
+  const [leader, follower, third] = calls
+  expect(await follower('SETBIT', 'k', 8 * 270_000 - 7, 1)).toBe(0)
+  expect(await third('BITFIELD', 'k', 'INCRBY', 'u8', 0, 64)).toEqual([64])
+  expect(await leader('BITOP', 'OR', 'copy', 'k', 'none')).toBe(270_000)
+  const value = `@${'\0'.repeat(269_998)}@`
   for (const call of calls) {
-    await eachSample(async (sample) => {
-      expect(await fill(call, sample)).toMatch(/^-ERR .* need cluster version 3: .* `varve cluster upgrade finalize`$/)
-      expect([await call(...count(sample)), outcomeOf(await call(...pop(sample)))]).toEqual([0, 'done'])
-    })
-    expect(await call('XGROUP', 'CREATE', 's', 'g', '$', 'MKSTREAM')).toMatch(/need cluster version 3/)
-    expect(await call('XADD', 's', '*', 'f', 1)).toMatch(/need cluster version 3/)
-    expect(await call('DBSIZE')).toBe(0)
+    const replies = [await call('GET', 'k'), ...((await call('MGET', 'copy')) as string[]), await call('BITCOUNT', 'k')]
+    expect(replies.map((reply) => reply === value || reply)).toEqual([true, true, 2])
+  }
+  expect((await follower('GETDEL', 'copy')) === value).toBe(true)
+  await cluster.pass(30)
+  // The orphan GC has deleted the bitmap pages of the copy.
+  for (const { member } of members.nodes) {
+    const { database } = member as NonNullable<typeof member>
+    expect(await idsOfSubkeys(database)).toHaveLength(1)
   }
 })
 
-test.each([2, 3])(
-  'in cluster version %i, all members read a long bitmap; it has chunks only from 3 on',
-  async (version) => {
-    const { cluster, members, calls } = await start(version)
-    const [leader, follower, third] = calls
-    expect(await follower('SETBIT', 'k', 8 * 270_000 - 7, 1)).toBe(0)
-    expect(await third('BITFIELD', 'k', 'INCRBY', 'u8', 0, 64)).toEqual([64])
-    expect(await leader('BITOP', 'OR', 'copy', 'k', 'none')).toBe(270_000)
-    const value = `@${'\0'.repeat(269_998)}@`
-    for (const call of calls) {
-      const replies = [
-        await call('GET', 'k'),
-        ...((await call('MGET', 'copy')) as string[]),
-        await call('BITCOUNT', 'k')
-      ]
-      expect(replies.map((reply) => reply === value || reply)).toEqual([true, true, 2])
-    }
-    expect((await follower('GETDEL', 'copy')) === value).toBe(true)
-    await cluster.pass(30)
-    // The orphan GC has deleted the bitmap pages of the copy.
-    for (const { member } of members.nodes) {
-      const { database } = member as NonNullable<typeof member>
-      expect([database.dataFormat, (await idsOfSubkeys(database)).length]).toEqual(version === 3 ? [3, 1] : [1, 0])
-    }
-  }
-)
-
 test.each([2, 3])('in RESP%i, a follower answers each command like the leader', async (version) => {
-  const [leader, follower, third] = (await start(3)).calls
+  const [leader, follower, third] = (await start()).calls
   for (const call of [leader, follower]) await call('HELLO', version)
   await fillAll(follower)
   await eachSample(async (sample) => {
@@ -105,7 +87,7 @@ test.each([2, 3])('in RESP%i, a follower answers each command like the leader', 
 
 // A message over the limit would lose the elements of a pop.
 test.each([2, 3])('in RESP%i, a long reply travels to the follower in about its own size', async (version) => {
-  const [leader, follower] = (await start(3)).calls
+  const [leader, follower] = (await start()).calls
   await follower('HELLO', version)
   const id = (await follower('VARVE.SESSION', 'OPEN')) as string
   const members = membersOf(1_200)
@@ -126,7 +108,7 @@ test.each([2, 3])('in RESP%i, a long reply travels to the follower in about its 
 })
 
 test('a member that was away gets the collections in a snapshot, leads with them, and deletes orphans', async () => {
-  const { cluster, members, calls } = await start(3)
+  const { cluster, members, calls } = await start()
   const [leader, follower, late] = calls
   members.isolate(3)
   await fillAll(leader)

@@ -1,4 +1,5 @@
 // A cluster in memory with clients that wait.
+import { newestClusterVersion } from '../../../../lib/base/features.ts'
 import type { ServerOptions } from '../../../../server/start/server.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import type { Ask } from '../../support/ask.ts'
@@ -19,7 +20,7 @@ export async function waitingCluster(
   options: MembersOptions & { version?: number } = {},
   server?: Partial<ServerOptions>
 ) {
-  const cluster = await ServedMembers.start(seedOf('waits'), { version: 3, ...options }, server)
+  const cluster = await ServedMembers.start(seedOf('waits'), { version: newestClusterVersion, ...options }, server)
   const { members } = cluster
   const ask = async (id: number, line: string, ...more: string[]): Promise<string> => {
     const client = await cluster.connect(id)

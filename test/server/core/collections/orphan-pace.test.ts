@@ -36,7 +36,7 @@ for (const [type, lines] of Object.entries(writes)) {
 }
 
 test('the leader of a cluster keeps up with the writes that a follower forwards', async () => {
-  const { cluster, members } = await waitingCluster({ version: 5 })
+  const { cluster, members } = await waitingCluster()
   await churn(await cluster.connect(2), writes.hash)
   expect(await members.store(1).database.systemBytes.count(allOwners)).toBeLessThan(20)
 })

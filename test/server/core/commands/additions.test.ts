@@ -1,6 +1,8 @@
 // The additions of Redis 7.2 to 8.8, where a comparison with Redis sees nothing: time, the disk, the cluster and large data.
+
 import { expect, test, vi } from 'vitest'
 import native from '#native'
+import { newestClusterVersion } from '../../../../lib/base/features.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { Machine } from '../../../lib/support/machine.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -91,7 +93,7 @@ test('XREADGROUP CLAIM waits until an entry is idle, also behind consumers that 
 })
 
 test('a follower serves the additions, and a CLAIM that waits there outlasts the leader', async () => {
-  const cluster = await ServedMembers.start(1, { version: 3 })
+  const cluster = await ServedMembers.start(1, { version: newestClusterVersion })
   const ask = await cluster.connect(3)
   const strings = ['MSETEX 2 a 1 b 2 NX', 'SET a 3 IFEQ 1', 'DELEX a IFNE 3', 'DELIFEQ b 2']
   expect(await askLines(ask.peer, ...strings)).toEqual([':1', '+OK', ':0', ':1'])

@@ -1,5 +1,7 @@
 // DBSIZE of more keys than a short attempt counts, and the commands that walk over keys in a transaction.
+
 import { expect, test } from 'vitest'
+import { newestClusterVersion } from '../../../../lib/base/features.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { ServedMembers } from '../../cluster/support/served-members.ts'
 import { type Ask, connectTo } from '../../support/ask.ts'
@@ -61,7 +63,7 @@ test('a repeated DBSIZE does not read all keys, and a user counts only those tha
 })
 
 test('at a follower too, also after keys have expired', async () => {
-  const cluster = await ServedMembers.start(seedOf('dbsize'), { version: 3 })
+  const cluster = await ServedMembers.start(seedOf('dbsize'), { version: newestClusterVersion })
   const ask = await cluster.connect(2)
   await expectOwnWritesCounted(ask)
   await ask('SET soon 1 PX 500')

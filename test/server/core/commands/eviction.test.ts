@@ -248,7 +248,7 @@ test.each(['SET', 'APPEND'])('the reply to %s waits while eviction is behind', a
 
 describe('in a cluster', () => {
   test('reads on a follower keep their keys, and its subscribers get the events', async () => {
-    const { cluster } = await waitingCluster({ version: 5 }, { ...lru, keyspaceEvents: 'Ee' })
+    const { cluster } = await waitingCluster({}, { ...lru, keyspaceEvents: 'Ee' })
     const [reader, subscriber] = [await cluster.connect(2), await cluster.connect(3)]
     await subscriber('SUBSCRIBE __keyevent@0__:evicted')
     const read = (keys: string[]) => reader('MGET', ...keys).then(() => cluster.server(2).quota.tick())
@@ -258,7 +258,7 @@ describe('in a cluster', () => {
   })
 
   test('a new leader goes on', async () => {
-    const { cluster, successor } = await waitingCluster({ version: 5 }, lru)
+    const { cluster, successor } = await waitingCluster({}, lru)
     await fill(await cluster.connect(2), keysOf('a', 300))
     await cluster.kill(1)
     const id = await successor()
@@ -269,7 +269,7 @@ describe('in a cluster', () => {
   })
 
   test.each(['fenced', 'receiving'] as const)('a shard keeps the keys of a move at the step %s', async (step) => {
-    const { cluster, members, ask } = await waitingCluster({ version: 5 }, lru)
+    const { cluster, members, ask } = await waitingCluster({}, lru)
     await ask(1, 'MSET {a} 1 {b} 1')
     await members.store(1).shard.change(() => recordAt(step))
     await ask(1, 'CONFIG SET maxmemory 1')

@@ -239,7 +239,7 @@ test('the commands work over HTTP', async () => {
 })
 
 test('followers forward the writes and answer the reads, also after a change of the leader', async () => {
-  const { members, ask, wait, successor } = await waitingCluster({ version: 5 })
+  const { members, ask, wait, successor } = await waitingCluster()
   expect(await ask(2, 'JSON.SET d $ [1,1.5]')).toBe('+OK')
   expect(await (await wait(3, 'HELLO 3', 'JSON.NUMINCRBY d $.* 1')).done).toBe('*2 :2 ,2.5')
   expect([await ask(2, 'JSON.NUMINCRBY d $.* 1'), await ask(3, 'JSON.GET d')]).toEqual(['$7 [3,3.5]', '$7 [3,3.5]'])

@@ -1,5 +1,7 @@
 // Tests sliced executions that end with many writes: they are stored in slices, and atomically.
+
 import { describe, expect, test, vi } from 'vitest'
+import { newestClusterVersion } from '../../../../lib/base/features.ts'
 import { Batch } from '../../../../lib/bytes/batch.ts'
 import { subBatchOperationsMax } from '../../../../lib/bytes/sub-batches.ts'
 import type { Write } from '../../../../lib/engine/write/workspace/write-set.ts'
@@ -32,7 +34,11 @@ async function withSharedHandle() {
 }
 
 async function inCluster() {
-  const cluster = await ServedMembers.start(seedOf('long commits'), { version: 3 }, { commands: table })
+  const cluster = await ServedMembers.start(
+    seedOf('long commits'),
+    { version: newestClusterVersion },
+    { commands: table }
+  )
   return { cluster, stores: [1, 2, 3].map((id): Store => cluster.members.store(id)), connect: () => cluster.connect(1) }
 }
 

@@ -41,7 +41,7 @@ export function recordAt(stage: Stage): ShardRecord {
 
 /** It is not sharded until `enter` is called, which resolves when all members have applied the record. */
 export async function oneShard(options: MembersOptions = {}, server?: Partial<ServerOptions>) {
-  const started = await waitingCluster({ ...options, version: 4 }, server)
+  const started = await waitingCluster(options, server)
   const { members } = started
   const leader = members.store(1)
   const propose = (stage: Stage) => leader.shard.change(() => recordAt(stage))
