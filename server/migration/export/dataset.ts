@@ -2,9 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Database } from '../../../lib/index.ts'
 import { features } from '../../../lib/internal/base.ts'
-import { lacksCommand } from '../../base/protocol/not-executed.ts'
 import { databaseIndexes } from '../../core/store/store.ts'
-import { filledDatabases } from '../../tooling/connection/databases.ts'
 import { type KeyRange, pagesOf } from '../../tooling/connection/range.ts'
 import { bytesIn, itemsIn } from '../../tooling/connection/replies.ts'
 import { isReplyError, type Wire } from '../../tooling/connection/wire.ts'
@@ -12,7 +10,7 @@ import { spaceOf } from '../../tooling/local/directory.ts'
 import { exit, exitCodes } from '../../tooling/terminal/exit.ts'
 import { say } from '../../tooling/terminal/output.ts'
 import { checkChoice, type Place } from './choice.ts'
-import { type Pages, pagesOfServer, pagesOfSpace, pin, pinnedOptions } from './sources.ts'
+import { type Pages, pagesOfSpace, pin, pinnedOptions } from './sources.ts'
 
 export interface Choice extends Place {
   readonly range: KeyRange
@@ -41,34 +39,32 @@ const pinsMax = 100
 export async function datasetOfServer(wire: Wire, choice: Choice, isShard = false): Promise<Dataset> {
   const estimatedKeys = isWhole(choice) ? await estimateKeys(wire, databasesOf(choice)) : undefined
   let libraries = isWhole(choice) ? await librariesOf(wire) : undefined
-  let hasSnapshot = await pin(wire, choice.range, 'RDB', isShard)
+  await pin(wire, choice.range, 'RDB', isShard)
   // Libraries are not read from the snapshot. They belong to its moment if they are the same before and after it.
-  for (let left = pinsMax; hasSnapshot && libraries !== undefined; left--) {
+  for (let left = pinsMax; libraries !== undefined; left--) {
     const before = libraries
     libraries = await librariesOf(wire)
     if (isDeepStrictEqual(before, libraries)) break
     if (left === 1) throw exit(exitCodes.failed, 'The libraries of functions keep changing: run the export again.')
-    hasSnapshot = await pin(wire, choice.range, 'RDB', isShard)
+    await pin(wire, choice.range, 'RDB', isShard)
   }
-  const databases = hasSnapshot || choice.database !== undefined ? databasesOf(choice) : await filledDatabases(wire)
-  if (!hasSnapshot && databases.length > 1)
-    say('This server is older than the command: each database is exported as it is at a moment of its own.')
-  const options = hasSnapshot ? await pinnedOptions(wire, choice.range) : []
+  const databases = databasesOf(choice)
+  const options = await pinnedOptions(wire, choice.range)
   const open = async (database: number): Promise<Pages> => {
     if (choice.database === undefined) await wire.call('SELECT', database)
-    return hasSnapshot ? (range) => pagesOf(wire, range, 'rdb', options) : await pagesOfServer(wire, choice.range)
+    return (range) => pagesOf(wire, range, 'rdb', options)
   }
   return { databases, libraries: libraries ?? [], estimatedKeys, mayExpireFields: options.includes('FIELDTIMES'), open }
 }
 
-/** Undefined if the server has no functions, or does not show them to this user. */
+/** Undefined if the server does not show them to this user. */
 async function librariesOf(wire: Wire): Promise<Buffer[] | undefined> {
   try {
     const libraries = itemsIn(await wire.call('FUNCTION', 'LIST', 'WITHCODE')).map((library) => itemsIn(library))
     return libraries.map((items) => bytesIn(items.at(-1)) as Buffer)
   } catch (error) {
-    if (!isReplyError(error) || (error.word !== 'NOPERM' && !lacksCommand(error.word, error.message))) throw error
-    if (error.word === 'NOPERM') say('The file gets no libraries of functions, because this user may not list them.')
+    if (!isReplyError(error) || error.word !== 'NOPERM') throw error
+    say('The file gets no libraries of functions, because this user may not list them.')
     return undefined
   }
 }

@@ -38,14 +38,8 @@ export async function pinnedOptions(wire: Wire, { from, to }: KeyRange): Promise
 }
 
 /** Takes a snapshot, with RDB of all databases. Without `isShard`, a server refuses unless it has all slots. */
-export async function pin(
-  wire: Wire,
-  { from, to }: KeyRange,
-  form: 'KEYS' | 'RDB',
-  isShard: boolean
-): Promise<boolean> {
+export async function pin(wire: Wire, { from, to }: KeyRange, form: 'KEYS' | 'RDB', isShard: boolean): Promise<void> {
   await wire.call('PAGE', from, to, form, 'PIN', 'COUNT', 1, ...(isShard ? ['WITHSLOTS'] : []))
-  return true
 }
 
 const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 } as const
