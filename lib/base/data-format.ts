@@ -1,17 +1,20 @@
 import { type Format, features, firstFormat, newestFormat, supports } from './features.ts'
 
+/** The format version that a manifest or catalogue states (features.ts). It never falls. */
+export type DataFormat = Format
+
 /**
- * The format version that the entries of a database need (features.ts). The manifest states it before the first such
- * entry is logged (indexes/model/records.ts has the exceptions), and it never falls. Format 2 concerns only files.
+ * The format of a new directory. An older one takes it before its first write, and never by being read. It allows all
+ * data but stored nulls, and the last release reads it.
  */
-export type DataFormat = Exclude<Format, typeof features.valueFilesAndCompression.format>
+export const baseFormat = features.neighbours.format
 
 export const isKnownFormat = (format: unknown): boolean =>
   typeof format === 'number' && Number.isInteger(format) && format >= firstFormat && format <= newestFormat
 
 /** The data format of a manifest or catalogue that states this format version. */
 export const dataFormatOf = (format: number | undefined): DataFormat =>
-  isKnownFormat(format) && format !== features.valueFilesAndCompression.format ? (format as DataFormat) : firstFormat
+  isKnownFormat(format) ? (format as DataFormat) : firstFormat
 
 export const laterFormat = (a: DataFormat = 1, b: DataFormat = 1): DataFormat => (a > b ? a : b)
 

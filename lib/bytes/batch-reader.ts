@@ -99,29 +99,6 @@ export function* operationsOf(
   }
 }
 
-/** Whether the head of a collection in the payload passes the test. It decodes nothing, because followers call it for each entry. */
-export function someHead(payload: Uint8Array, passes: (bytes: Uint8Array, start: number) => boolean): boolean {
-  for (let at = 0, batchEnd = 0; at < payload.length; ) {
-    if (at >= batchEnd) {
-      let bytes = 0
-      for (let i = 3; i >= 0; i--) bytes = bytes * 256 + (payload[at + i] as number)
-      at += batchHeaderBytes
-      batchEnd = at + bytes
-      continue
-    }
-    const kind = payload[at]
-    at = endOfField(payload, at + 1)
-    if (kind === kinds.expire || kind === kinds.putExpiring || kind === kinds.typedExpiring) at += 8
-    if (kind === kinds.typed || kind === kinds.typedExpiring) {
-      let start = at
-      while ((payload[start++] as number) >= 128);
-      if (passes(payload, start)) return true
-    }
-    if (kind !== kinds.expire && kind !== kinds.tombstone) at = endOfField(payload, at)
-  }
-  return false
-}
-
 /** The position after a key or a value, which begins with its length. */
 export function endOfField(payload: Uint8Array, start: number): number {
   let at = start

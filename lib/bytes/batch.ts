@@ -26,6 +26,7 @@ import {
   varintBytes,
   writeVarint
 } from './operations.ts'
+import { prefixBit } from './system-keys.ts'
 
 const batchHeaderBytes = 8
 const batchBytesMax = 2 ** 30
@@ -55,6 +56,7 @@ export class Batch {
   #batchOperations = 0
   #puts = 0
   #mayHaveHeads = false
+  #systemPrefixes = 0
 
   constructor(bytes = 16 << 10) {
     this.#bytes = Buffer.allocUnsafeSlow(bytes)
@@ -76,6 +78,11 @@ export class Batch {
   /** False if no put stores the head of a collection. */
   get mayHaveHeads(): boolean {
     return this.#mayHaveHeads
+  }
+
+  /** The prefixes of the keys of bytes that were put singly into the system space (system-keys.ts). */
+  get systemPrefixes(): number {
+    return this.#systemPrefixes
   }
 
   get payloadBytes(): number {
@@ -123,6 +130,7 @@ export class Batch {
       this.#end = start
       throw error
     }
+    if (space === 0 && typeof key !== 'string') this.#systemPrefixes |= prefixBit(key[0])
     if ((flags & putFlags.shrinking) === 0) this.#puts++
     this.#batchOperations++
     this.#operations++
@@ -138,6 +146,7 @@ export class Batch {
       this.put(space, key, value, expiresAtMs, flags)
       return
     }
+    if (space === 0) this.#systemPrefixes |= prefixBit(key[0])
     bytes[start] = kindPut
     bytes[start + 1] = 1 + key.length
     bytes[start + 2] = space
@@ -183,6 +192,7 @@ export class Batch {
     const encoded = other.#bytes.subarray(other.#batchStart + batchHeaderBytes, other.#end)
     this.addEncoded({ encoded, count: other.#operations, growingPuts: other.#puts })
     this.#mayHaveHeads ||= other.#mayHaveHeads
+    this.#systemPrefixes |= other.#systemPrefixes
   }
 
   del(space: number, key: string | Uint8Array): void {
@@ -261,6 +271,7 @@ export class Batch {
     this.#batchOperations = 0
     this.#puts = 0
     this.#mayHaveHeads = false
+    this.#systemPrefixes = 0
   }
 
   /** Gives up the memory without waiting for the garbage collector. The batch cannot be used again. */

@@ -16,6 +16,7 @@ import { emptyLog } from './shrinking.ts'
 export async function runCompaction(components: Components, span: CompactedSpan): Promise<void> {
   const { log, tree } = components
   const space = wholeSpaceOf(span)
+  await runStep(components, ({ installer }) => installer.raiseFormat())
   if (tree.aside.size > 0) await runStep(components, ({ damage }) => damage.checkAgain())
   if (space !== undefined || isEverySpace(span)) await deleteLeftovers(components)
   await runStep(components, advanceTime)

@@ -29,7 +29,7 @@ export function localMode(components: Components): OpenMode {
 export function localFactories(components: Components): Factories {
   return {
     pins: (options) => new Pins(options),
-    writer: (context) => new Writer(context),
+    writer: (context) => new Writer(context, components.installer),
     spaces: (context) => new Spaces(context),
     conditional: (context) => new Conditional(context),
     transactions: (context) => new Transactions(context),
@@ -105,9 +105,8 @@ class LocalAccess implements AccessRules {
     components.checkOwner()
     if (components.writer.failure !== undefined) throw components.writer.failure
     // Closing waits for it, so that no manifest is written after the lock is released.
-    const raising = components.installer.requireDataFormat(format)
+    const raising = components.installer.raiseFormat(format)
     components.copies.add(raising)
     await raising.finally(() => components.copies.delete(raising))
-    components.orphanGc.start()
   }
 }

@@ -6,6 +6,7 @@
 import native from '#native'
 import { restoreMissing } from '../backup/archive/restore/missing.ts'
 import { checkUnused } from '../backup/archive/restore/unused.ts'
+import { baseFormat } from '../base/data-format.ts'
 import { VarveError } from '../base/errors.ts'
 import { refuseBuildOutput } from '../disk/build-output.ts'
 import { wrap } from '../disk/data-key.ts'
@@ -370,7 +371,7 @@ export async function loadState(
       })
     }
     if (!settings.createIfMissing || settings.readOnly) throw noDatabase(directory)
-    return { version: emptyVersion, nextNumber: 1 }
+    return { version: { ...emptyVersion, dataFormat: baseFormat }, nextNumber: 1 }
   }
   if (settings.errorIfExists) {
     throw new VarveError('VARVE_EXISTS', `There is a database in ${directory} already.`, { file: directory })

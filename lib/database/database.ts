@@ -28,6 +28,7 @@ import type { Components } from '../components/components.ts'
 import type { Stats } from '../components/stats.ts'
 import { slabValueBytesMax } from '../engine/read/slabs.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
+import type { CollectionPresence } from '../engine/write/collection-presence.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
 import { type CloseOptions, closeRefusalOf, closeTimeoutOf } from '../options/close.ts'
@@ -200,9 +201,14 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     return this.components.dataFormat
   }
 
-  /** Resolves when `dataFormat` is at least this. Older versions refuse the directory from then on. @internal */
+  /** Resolves when `dataFormat` is at least this. Writes raise it to `baseFormat` by themselves. @internal */
   prepareFormat(format: DataFormat): Promise<void> {
     return this.components.prepareFormat(format)
+  }
+
+  /** Only a database that writes the files knows it. @internal */
+  get collectionPresence(): Pick<CollectionPresence, 'hasSubkeys' | 'hasExpiringFields'> {
+    return this.components.writer.observers.presence
   }
 
   /** Subkeys without a head stay until the returned function is called. @internal */

@@ -1,12 +1,10 @@
 // Describes the state of a database as text, for `db.describe()` and `varve inspect`.
 
 import native from '#native'
-import type { DataFormat } from '../base/data-format.ts'
-import { features, firstFormat } from '../base/features.ts'
+import { firstFormat } from '../base/features.ts'
 import { splitKey } from '../bytes/codec.ts'
 import { tableName } from '../disk/files.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
-import { formatOf } from '../engine/tree/manifest.ts'
 import { bytesOf, type TableFile, type Version, valueLevel } from '../engine/tree/version.ts'
 
 /** The key as text. Keys outside the default space are preceded by the id of their space. */
@@ -22,15 +20,7 @@ const tableLine = (table: TableFile): string =>
   (table.compressedBlocks === undefined ? '' : `  ${table.compressedBlocks} compressed blocks`) +
   (table.referredBytes === undefined ? '' : `  refers to ${table.referredBytes} bytes`) +
   (table.garbageBytes === undefined ? '' : `  ${table.garbageBytes} bytes of garbage`) +
-  (table.heads === undefined ? '' : `  ${table.heads} heads of collections`) +
-  (formatOf([table]) === firstFormat ? '' : `  format ${formatOf([table])}`)
-
-const formatReasons: Readonly<Record<Exclude<DataFormat, typeof firstFormat>, string>> = {
-  [features.collections.format]: 'collections',
-  [features.fieldExpiry.format]: 'hash fields with an expiry',
-  [features.neighbours.format]: 'neighbouring long integers in a unique index',
-  [features.storedNulls.format]: 'an index that stores nulls'
-}
+  (table.heads === undefined ? '' : `  ${table.heads} heads of collections`)
 
 export function describeVersion(version: Version): string[] {
   const lines: string[] = []
@@ -43,7 +33,7 @@ export function describeVersion(version: Version): string[] {
   const { index, term, sequence } = version.flushed
   lines.push(`flushed: index ${index}, term ${term}, sequence ${sequence}`)
   const { dataFormat = firstFormat, member } = version
-  if (dataFormat !== firstFormat) lines.push(`format: ${dataFormat}, for ${formatReasons[dataFormat]}`)
+  lines.push(`format: ${dataFormat}`)
   if (member !== undefined)
     lines.push(`member: ${member.memberId} of cluster ${member.clusterId}, since index ${member.sinceIndex}`)
   return lines

@@ -11,6 +11,7 @@ import { startArchiver } from '../components/archiving.ts'
 import { closeComponents } from '../components/closing.ts'
 import { Components } from '../components/components.ts'
 import { localMode } from '../components/local-mode.ts'
+import { lookForCollections } from '../components/presence.ts'
 import { checkDirectory, type Role, recover } from '../components/recovery.ts'
 import { shrinkAtOpen } from '../components/shrinking.ts'
 import { checkPath } from '../disk/directory.ts'
@@ -226,6 +227,7 @@ export async function openComponents(
     await shrinkAtOpen(components)
     if (components.time.leadMs > 0) await components.anchorStore?.store()
     components.health.check()
+    await lookForCollections(components)
     components.orphanGc.start()
     const { archive } = settings
     if (archive !== undefined && role !== 'joining') {

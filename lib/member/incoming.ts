@@ -9,8 +9,9 @@
 
 import native from '#native'
 import { assert } from '../base/assert.ts'
-import type { DataFormat } from '../base/data-format.ts'
+import { baseFormat, type DataFormat, laterFormat } from '../base/data-format.ts'
 import type { Components } from '../components/components.ts'
+import { lookForCollections } from '../components/presence.ts'
 import { join, tableName } from '../disk/files.ts'
 import { memberPatience, withRetries } from '../disk/retries.ts'
 import { startTask } from '../disk/tasks.ts'
@@ -59,6 +60,7 @@ export async function installSnapshot(
   await retried(components, () => components.admin.flush())
   await components.scheduler.exclusively(() => switchTo(components, log, incoming))
   await components.log.dropAll(flushed.index)
+  await lookForCollections(components)
   await components.spaces.load()
   components.writer.observers.meter?.reset()
 }
@@ -82,6 +84,7 @@ export async function replaceTables(components: Components, log: EntryLog, incom
   assert(index === flushed.index && sequence === flushed.sequence, `a snapshot up to entry ${flushed.index} is too old`)
   await retried(components, () => components.admin.flush())
   await components.scheduler.exclusively(() => switchTo(components, log, incoming, true))
+  await lookForCollections(components)
   await components.spaces.load()
   components.writer.observers.meter?.reset()
 }
@@ -89,13 +92,13 @@ export async function replaceTables(components: Components, log: EntryLog, incom
 async function switchTo(
   components: Components,
   log: EntryLog,
-  { flushed, tables, dataFormat = 1, lineage: ofSender }: IncomingSnapshot,
+  { flushed, tables, dataFormat, lineage: ofSender }: IncomingSnapshot,
   keepsLog = false
 ): Promise<void> {
   const { tree, installer, applier, fileGc } = components
   // The next compaction is picked by the free space, which was last measured without these tables.
   await startTask(components.health.measure())
-  await retried(components, () => components.prepareFormat(dataFormat))
+  await retried(components, () => components.prepareFormat(laterFormat(baseFormat, dataFormat)))
   const moved: { level: number; table: TableFile }[] = []
   for (const { level, table, path } of tables)
     moved.push({ level, table: await retried(components, () => moveIn(components, table, path)) })

@@ -15,14 +15,13 @@
 // 4. `database` reads the applied state, at the time of the last applied entry. Its writes are refused with
 //    VARVE_READ_ONLY.
 
-import native from '#native'
 import type { Archiver } from '../backup/archive/writer/archiver.ts'
 import { checkTableOpens, verifyTableFile } from '../backup/copies/tables.ts'
 import { assert } from '../base/assert.ts'
-import { type DataFormat, laterFormat } from '../base/data-format.ts'
+import { baseFormat, type DataFormat } from '../base/data-format.ts'
 import { invalid, VarveError } from '../base/errors.ts'
+import { firstFormat } from '../base/features.ts'
 import { Batch } from '../bytes/batch.ts'
-import { formatOfHeads } from '../collections/structures/head-format.ts'
 import { closeComponents } from '../components/closing.ts'
 import type { Components } from '../components/components.ts'
 import { Database } from '../database/database.ts'
@@ -527,14 +526,14 @@ export const encodeVersion = (version: Version): Promise<Buffer> => inTurns(enco
 export const decodeVersion = async (bytes: Buffer): Promise<Version> =>
   (await inTurns(manifestSteps('a snapshot', bytes))).version
 
-/** The entry may be appended only after `prepareFormat` with this format. A caller that knows it to have no record of an index saves a search. */
-export const formatOfEntry = ({ kind, payload }: EntryBody, mayHaveRecords = true): DataFormat =>
-  kind === 'batches'
-    ? laterFormat(
-        native.holdsHeads(payload) ? formatOfHeads(payload) : 1,
-        mayHaveRecords ? formatOfRecords(payload) : 1
-      )
-    : 1
+/**
+ * The entry may be appended only after `prepareFormat` with this format. Elections and changes of the members need none.
+ * A caller that knows the entry to have no record of an index saves a search.
+ */
+export function formatOfEntry({ kind, payload }: EntryBody, mayHaveRecords = true): DataFormat {
+  if (kind !== 'batches') return firstFormat
+  return mayHaveRecords ? formatOfRecords(payload) : baseFormat
+}
 
 /** The body of a log entry with the batches that `each` writes. The entry is atomic if there is one batch. */
 export function batchesOf(each: (batch: Batch) => void, timeMs: number): EntryBody {

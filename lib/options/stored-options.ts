@@ -25,14 +25,8 @@ export function optionsAtOpen(stored: StoredOptions = {}, settings: Settings): S
   const given: StoredOptions = Object.fromEntries(
     names.filter((name) => settings.given[name] !== undefined).map((name) => [name, settings[name]])
   )
-  const { spaces: _, ...withoutSpaces } = stored
-  // These two ask for format 1, which has no compressed space either.
-  const isFormat1 = given.compression === 'none' && given.largeValueBytes === 0
   const endsExpiries = given.historyBytes === 0 && stored.logExpiries === true
-  const options = changedOptions(
-    isFormat1 ? withoutSpaces : stored,
-    endsExpiries ? { logExpiries: false, ...given } : given
-  )
+  const options = changedOptions(stored, endsExpiries ? { logExpiries: false, ...given } : given)
   if (options?.logExpiries === true && !options.historyBytes) {
     throw invalid('logExpiries needs historyBytes, because it reads the puts from the history of changes.')
   }

@@ -1,7 +1,7 @@
 // Checks the indexes of a database whose files are intact. A repair only marks an index as outdated, and the next `open`
 // or declaration builds it again.
 
-import { type DataFormat, laterFormat } from '../base/data-format.ts'
+import { baseFormat, type DataFormat, laterFormat } from '../base/data-format.ts'
 import type { WorkCounter } from '../base/slices.ts'
 import type { Steps } from '../base/source.ts'
 import { Database } from '../database/database.ts'
@@ -100,7 +100,7 @@ export async function repairIndexes(repair: IndexRepair): Promise<IndexName[]> {
   if (!repair.isDryRun && (outdated.length > 0 || format !== undefined)) {
     const database = await repair.open(false)
     try {
-      await database.prepareFormat(format ?? 1)
+      if (format !== undefined) await database.prepareFormat(format)
       await database.writeBatch((batch) => {
         for (const { id } of outdated) noteOutdated(sinkOf(batch), systemSpace, id)
       }, true)
@@ -123,6 +123,6 @@ async function examine(
   const format = records.map(formatOfRecord).reduce<DataFormat>(laterFormat, 1)
   return {
     outdated: isLossy ? records : records.filter(isDamaged),
-    format: format > database.dataFormat ? format : undefined
+    format: format > laterFormat(database.dataFormat, baseFormat) ? format : undefined
   }
 }

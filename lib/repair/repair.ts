@@ -4,7 +4,6 @@
 
 import { Cancellation, type CopyOptions, checkOptions } from '../backup/copies/cancellation.ts'
 import { invalid } from '../base/errors.ts'
-import { features } from '../base/features.ts'
 import { checkPath } from '../disk/directory.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
@@ -75,11 +74,7 @@ export async function repairIn(
     throw invalid('onCollectionProgress must be a function.')
   const cancellation = new Cancellation('The repair', options.signal)
   cancellation.check()
-  const { path, dataFormat, ...report } = await repairFiles(
-    directory,
-    { ...options, isDryRun, cancellation },
-    environmentOf
-  )
+  const { path, ...report } = await repairFiles(directory, { ...options, isDryRun, cancellation }, environmentOf)
   if (isDryRun && !report.ok) return report
   const common = {
     open: (readOnly: boolean) => openAlone(path, readOnly, environmentOf, options),
@@ -87,8 +82,7 @@ export async function repairIn(
     checkGoesOn: () => cancellation.check()
   }
   const lost = report.files.flatMap((file) => file.lost.flatMap((one) => (one.kind === 'keys' ? one : [])))
-  const collections =
-    dataFormat < features.collections.format ? undefined : await repairCollections({ ...common, lost, onProgress })
+  const collections = await repairCollections({ ...common, lost, onProgress })
   const isWell = (collections?.length ?? 0) === 0
   const isLossy = report.isLossy || !isWell
   const indexes = await repairIndexes({ ...common, isLossy })

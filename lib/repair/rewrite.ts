@@ -10,6 +10,7 @@ import native from '#native'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from '../backup/copies/cancellation.ts'
 import { withDirectory } from '../backup/copies/environment.ts'
 import { verifyTableOn } from '../backup/copies/tables.ts'
+import { baseFormat, laterFormat } from '../base/data-format.ts'
 import { noop } from '../base/empty.ts'
 import { invalid, isCorruption, isKeyError, VarveError } from '../base/errors.ts'
 import { loadState, numbersOf } from '../components/recovery.ts'
@@ -201,7 +202,8 @@ class Rewrite {
     const { from, to, directory, copies, cancellation } = this.#context
     const state = await loadState(from, directory, names, settingsOf({ createIfMissing: false }), 'standalone')
     this.#nextNumber = names.reduce((most, name) => Math.max(most, parseName(name).number + 1), state.nextNumber)
-    const version = copies ? await this.#copyFiles(names, state.version) : state.version
+    const copied = copies ? await this.#copyFiles(names, state.version) : state.version
+    const version = { ...copied, dataFormat: laterFormat(copied.dataFormat, baseFormat) }
     const manifest = manifestName(this.#nextNumber++)
     await to.writeFile(this.#newPath(manifest), encodeState(version, this.#nextNumber))
     cancellation.check()

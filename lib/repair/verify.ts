@@ -4,7 +4,6 @@ import native from '#native'
 import { loadVersion, withDatabase } from '../backup/copies/environment.ts'
 import { checkArguments } from '../base/arguments.ts'
 import { isCorruption, toVarveError, VarveError } from '../base/errors.ts'
-import { features } from '../base/features.ts'
 import type { Components } from '../components/components.ts'
 import { Database } from '../database/database.ts'
 import { openComponents } from '../database/open.ts'
@@ -19,6 +18,7 @@ import { bytesOf, type Version } from '../engine/tree/version.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import type { KeyOption } from '../options/values.ts'
 import { checkCollections, type VerifiedCollections } from './collections/check.ts'
+import { mayHaveCollections, tablesShowCollections } from './collections/traces.ts'
 import { checkIndexes, type UncheckedIndex, type VerifiedIndex } from './indexes.ts'
 
 /** A file that `verify` has checked. All segments of the log are reported as one file with the name 'wal'. */
@@ -231,16 +231,15 @@ export async function openAlone(
 
 async function withContents(
   files: Verification,
-  { dataFormat = 1 }: Version,
+  version: Version,
   { onCollectionProgress: onProgress }: VerifyOptions,
   open: () => Promise<Database<unknown, unknown>>
 ): Promise<Verification> {
-  const mayHaveCollections = dataFormat >= features.collections.format
-  if (!mayHaveCollections && !files.ok) return files
   let database: Database<unknown, unknown> | undefined
   try {
     database = await open()
-    const collections = mayHaveCollections ? await checkCollections(database, { onProgress }) : undefined
+    const hasCollections = await mayHaveCollections(Database.componentsOf(database))
+    const collections = hasCollections ? await checkCollections(database, { onProgress }) : undefined
     // Unreadable names of spaces are an error of the check, but no damage of a file or a collection.
     const isIntact = files.ok && (collections?.damaged.length ?? 0) === 0
     const { checked, unchecked } = isIntact ? await checkIndexes(database) : { checked: [], unchecked: [] }
@@ -254,6 +253,7 @@ async function withContents(
     }
   } catch (error) {
     if (files.ok) throw error
+    if (!tablesShowCollections(version)) return files
     return { ...files, collections: { count: 0, damaged: [], orphans: 0, error: toVarveError(error).message } }
   } finally {
     await database?.close()

@@ -4,7 +4,7 @@ import type { OpenOptions, Stats } from '../../lib/index.ts'
 
 export const format1 = { compression: 'none', largeValueBytes: 0 } as const
 
-/** Each compression with value files for all but the shortest values, and format 1. */
+/** Each compression with value files for all but the shortest values, and files as format 1 has them. */
 export const layouts = [
   { compression: 'lz4', largeValueBytes: 32 },
   { compression: 'zstd', largeValueBytes: 100 },

@@ -13,13 +13,13 @@
 import native from '#native'
 import { dataFormatOf, isKnownFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
-import { features, newestFormat } from '../../base/features.ts'
+import { firstFormat, newestFormat } from '../../base/features.ts'
 import { atOnce, type Pausing } from '../../base/source.ts'
 import { checkedLine } from '../../disk/checked-line.ts'
 import { type DataKey, type KeyFields, keyFieldsOf, wrappedIn } from '../../disk/data-key.ts'
 import { decodeListLine, encodeListLine } from '../../disk/list-line.ts'
 import { inTurns } from '../../disk/steps.ts'
-import { formatSteps, hasKnownFormat, lineOfTable, type TableLine, tableOfLine } from '../../engine/tree/manifest.ts'
+import { hasKnownFormat, lineOfTable, type TableLine, tableOfLine } from '../../engine/tree/manifest.ts'
 import {
   applyEdit,
   emptyVersion,
@@ -86,7 +86,7 @@ export async function encodeCatalogue({ dataKey, ...catalogue }: Catalogue): Pro
 
 function* encodePlain({ tables, dataFormat, ...rest }: Catalogue): Pausing<Buffer> {
   const line: CatalogueLine = {
-    format: yield* formatSteps(tables, dataFormat),
+    format: dataFormat ?? firstFormat,
     ...rest,
     tables: []
   }
@@ -125,7 +125,7 @@ function* catalogueSteps(path: string, bytes: Buffer): Pausing<Catalogue> {
   }
   return {
     ...rest,
-    ...(format >= features.collections.format && { dataFormat: dataFormatOf(format) }),
+    dataFormat: dataFormatOf(format),
     tables: decoded.items
   }
 }

@@ -28,7 +28,7 @@ import type { CollectionRequest, Cursor, Elements } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'
 import { cursorOn, type Frozen } from './cursor.ts'
 import { guardOf, isIndexed, writeLong } from './long-write.ts'
-import { begin, formatFor, isBounded, isPoll } from './operations.ts'
+import { begin, isBounded, isPoll } from './operations.ts'
 import { runAtOnce, runInSlices, slicesAtOnceMax, tooLong } from './running.ts'
 import { SharedBatch } from './shared-batch.ts'
 import { LocalStore, sourceOf } from './store.ts'
@@ -49,8 +49,6 @@ export interface Call {
   readonly begin?: typeof begin | undefined
   /** Only for a call that is sent to the owner of a shared database, and waits there. */
   readonly wait?: WaitLimits
-  /** Only for a blocked write: resolves when the manifest states the format that it needs, or that has failed. */
-  formatted?: Promise<void>
 }
 
 /** The cost of a call in point reads. */
@@ -149,8 +147,6 @@ export class CollectionCalls {
   protected start(call: Call): boolean {
     const { context } = this
     const isWrite = call.kind === 'write'
-    // The first collection, and the first expiry of a field, have to wait until the manifest states their format.
-    if (isWrite && context.dataFormat < formatFor(call.request)) return false
     if (isWrite && guardOf(call) !== undefined) return false
     const mayBeLong = isWrite && !isBounded(call.request)
     // Very many items are encoded on demand instead of being held in an array. Such a write is always long.
@@ -168,10 +164,9 @@ export class CollectionCalls {
   /** Runs a blocked write that `start` has refused. Resolves when later writes can no longer overtake it. */
   protected async startLong(call: Call): Promise<void> {
     const { context } = this
-    await context.prepareFormat(formatFor(call.request))
     await guardOf(call)
     await context.writer.drain()
-    // The write may be short after all, if it only had to wait for the format or for earlier writes.
+    // The write may be short after all, if it only had to wait for earlier writes.
     if (this.start(call)) return
     const snapshot = (): Promise<unknown> =>
       new Promise((resolve, reject) => this.start({ ...call, kind: 'snapshot', resolve, reject }))
@@ -244,19 +239,13 @@ export class CollectionCalls {
     }
     this.#blocked.calls.push(call)
     blocked.claim({ space: call.space, keys: call.request.keys })
-    // The first collection raises the format version. That has to begin within the call, so that a `close` right after
-    // it waits for the change. `startLong` reports its error.
-    if (call.kind === 'write') call.formatted = this.context.prepareFormat(formatFor(call.request)).catch(noop)
   }
 
   async #startBlocked(calls: readonly Call[]): Promise<void> {
     if (this.#blocked?.calls === calls) this.#blocked = undefined
     for (const call of calls) {
       try {
-        if (!this.start(call)) {
-          await call.formatted
-          await this.startLong(call)
-        }
+        if (!this.start(call)) await this.startLong(call)
       } catch (error) {
         call.reject(error)
       }

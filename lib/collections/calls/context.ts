@@ -1,7 +1,6 @@
 // The components of an open database that the calls of collections use.
 
 import type { WakeSignal } from '../../base/clock.ts'
-import type { DataFormat } from '../../base/data-format.ts'
 import type { Emit } from '../../base/events.ts'
 import type { RestClock } from '../../base/rest.ts'
 import type { CrashGuard } from '../../disk/crash-guard.ts'
@@ -28,9 +27,6 @@ export interface CollectionsContext extends SourceContext {
   readonly emit: Emit
   readonly isClosed: boolean
   readonly shortRun: { readonly isFinishing: boolean }
-  /** What the manifest states. `prepareFormat` raises it. */
-  readonly dataFormat: DataFormat
-  prepareFormat(format: DataFormat): Promise<void>
   /** The sequence and time for a snapshot of the latest state. */
   now(): Point
 }

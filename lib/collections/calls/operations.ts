@@ -5,9 +5,7 @@
 // a CacheMiss, and is then rolled back and run again, or its generator yields one, and continues after the fetch
 // (running.ts).
 
-import type { DataFormat } from '../../base/data-format.ts'
 import { invalid } from '../../base/errors.ts'
-import { features } from '../../base/features.ts'
 import type { Steps } from '../../base/source.ts'
 import { addToCounter } from '../../bytes/counters.ts'
 import { shownKey } from '../../bytes/explained.ts'
@@ -66,14 +64,6 @@ export function isBounded({ name, items, flags }: CollectionRequest): boolean {
   let bytes = 0
   for (const item of items as Item[]) bytes += typeof item === 'number' ? 0 : item.length
   return bytes <= fewBytesMax
-}
-
-/** The format that the directory needs for a write, which may create a collection or let a field expire. */
-export function formatFor({ name, flags }: CollectionRequest): DataFormat {
-  if (flags.expiry !== undefined) return features.fieldExpiry.format
-  return name === 'add' || name === 'increment' || name === 'addEntry' || name === 'createGroup'
-    ? features.collections.format
-    : 1
 }
 
 /**

@@ -3,11 +3,11 @@
 
 import { WakeSignal } from '../../base/clock.ts'
 import { toVarveError } from '../../base/errors.ts'
-import { features } from '../../base/features.ts'
 import { PassDriver } from '../../base/pass-driver.ts'
 import { rest } from '../../base/rest.ts'
 import { timers } from '../../base/timers.ts'
 import { totalsOf } from '../../engine/tree/totals.ts'
+import type { CollectionPresence } from '../../engine/write/collection-presence.ts'
 import { SweepPace } from '../../engine/write/sweep-pace.ts'
 import type { DatabaseSize } from '../structures/orphan-pace.ts'
 import type { CollectionsContext } from './context.ts'
@@ -44,10 +44,20 @@ export class OrphanGc {
     this.#context = context
   }
 
-  /** Does nothing before the database has the format for collections. In a cluster, the leader deletes orphans. */
+  /** Starts the passes that the data needs, also those that later writes need. In a cluster, the leader runs them. */
   start(): void {
+    if (this.#context.applier !== undefined) return
+    this.#presence.onChange = () => this.#startPasses()
+    this.#startPasses()
+  }
+
+  get #presence(): CollectionPresence {
+    return this.#context.writer.observers.presence
+  }
+
+  #startPasses(): void {
     const context = this.#context
-    if (this.#isEnded || context.dataFormat < features.collections.format || context.applier !== undefined) return
+    if (this.#isEnded || !this.#presence.hasSubkeys) return
     this.#inheritedBytes ??= this.writtenBytes() === 0 ? this.size().dataBytes % unpacedBytes : 0
     context.writer.backpressure.keepUpWithOrphans = this.#keepUpUnlessPaused
     this.#orphanDriver ??= this.#drive('sweeping collections', passMs, () => {
@@ -55,10 +65,12 @@ export class OrphanGc {
       this.#orphans ??= this.#createOrphanPass()
       return this.#orphans
     })
-    if (!this.#removesFields || context.dataFormat < features.fieldExpiry.format || this.#fieldDriver !== undefined)
-      return
-    const pass = this.#createRemovalPass()
-    this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => pass)
+    if (!this.#removesFields || !this.#presence.hasExpiringFields || this.#fieldDriver !== undefined) return
+    let pass: LocalRemovalPass | undefined
+    this.#fieldDriver = this.#drive('removing expired fields', removalPauseMs, () => {
+      pass ??= this.#createRemovalPass()
+      return pass
+    })
   }
 
   /** Returns the pace of the sweeps of indexes, to which the writers keep from then on. */
@@ -138,7 +150,7 @@ export class OrphanGc {
 
   /** Removes the fields that have expired, beside the pass in the background. REQUIRES: the database is no member. */
   async removeExpiredFields(): Promise<void> {
-    if (this.#context.dataFormat >= features.fieldExpiry.format) await this.#createRemovalPass().runWhole()
+    if (this.#presence.hasExpiringFields) await this.#createRemovalPass().runWhole()
   }
 
   /** A short run is closing: makes some steps of both passes. REQUIRES: the database is no member. */
@@ -149,7 +161,7 @@ export class OrphanGc {
 
   /** Removes all orphans, beside the pass in the background. REQUIRES: the database is no member. */
   async removeOrphans(): Promise<void> {
-    if (this.#isEnded || this.#context.dataFormat < features.collections.format) return
+    if (this.#isEnded || !this.#presence.hasSubkeys) return
     const pass = this.#createOrphanPass()
     while (!(await pass.runWhole()) && !this.#context.isClosed && !this.#isEnded) {
       if (this.isPaused()) await this.#resumed.next()

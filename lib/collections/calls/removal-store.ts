@@ -23,7 +23,6 @@ export class RemovalStore extends WorkspaceStore implements CollectionStore {
   readonly thresholds = defaultThresholds
   readonly random = unneeded
   readonly randomBytes = unneeded
-  readonly requireFormat = unneeded
   readonly flush = unneeded
   protected readonly systemSpace: number
   space = 0

@@ -2,10 +2,9 @@
 // call's space, and subkeys in the system space. The writes stay in a workspace, which the caller stores. It also
 // counts the work, so that a long operation knows when to yield.
 
-import type { DataFormat } from '../../base/data-format.ts'
 import { noBytes } from '../../base/empty.ts'
 import { keyHash } from '../../base/hash.ts'
-import { CacheMiss, type Entry, type Steps } from '../../base/source.ts'
+import type { Entry, Steps } from '../../base/source.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkedExpiry } from '../../engine/write/expiry.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
@@ -71,11 +70,6 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
 
   randomBytes(count: number): Uint8Array {
     return this.#context.environment.random(count)
-  }
-
-  /** The call waits for the manifest as it does for the disk. */
-  requireFormat(format: DataFormat): void {
-    if (this.#context.dataFormat < format) throw new CacheMiss(() => this.#context.prepareFormat(format))
   }
 
   get(key: Uint8Array, wantsValue = true, isUse = wantsValue): Entry | undefined {

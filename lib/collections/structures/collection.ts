@@ -7,7 +7,6 @@
 // 4. Bytes are not copied: those given must not change until they are stored, and those returned must never change.
 import { noBytes } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
-import { features } from '../../base/features.ts'
 import { type Entry, putFlags, type Steps } from '../../base/source.ts'
 import type { BTreeState } from './b-tree.ts'
 import {
@@ -370,7 +369,6 @@ export abstract class Collection<Element> {
       const text = `A field or member is limited to ${memberBytesMax >>> 20} MiB; this one has ${member.length} bytes.`
       throw new VarveError('VARVE_TOO_LARGE', text)
     }
-    if (!this.isStored && !this.#hasGrown) this.store.requireFormat(features.collections.format)
     this.#hasGrown = true
   }
 

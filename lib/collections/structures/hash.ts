@@ -3,7 +3,6 @@
 // Fields may expire (field-expiry/). One that has expired when the hash is opened is *hidden*: it stays stored until
 // `removeExpired` or a write of that field, and neither `size` nor any read includes it.
 
-import { features } from '../../base/features.ts'
 import { type Entry, type Pair, putFlags, type Steps } from '../../base/source.ts'
 import { FieldTimes } from './field-expiry/field-times.ts'
 import { entryExpiryOf, joinHead, splitHead, type Trailer } from './field-expiry/trailer.ts'
@@ -283,7 +282,6 @@ export class StoredHash extends Table<HashField> {
 
   #setTime(field: Uint8Array, atMs: number | undefined): void {
     if (atMs !== undefined) {
-      if (this.#expiring === undefined) this.store.requireFormat(features.fieldExpiry.format)
       this.#expiring ??= expiringOf(new FieldTimes(this), this.store.nowMs)
       this.grow()
       this.#expiring.times.setTime(field, atMs)

@@ -44,8 +44,8 @@ export const fieldExpiryMax: number = 2 ** 46 - 1
 
 export const isLarge = (head: Uint8Array): boolean => ((head[1] as number) & headFlags.large) !== 0
 
-export const hasFieldExpiry = (head: Uint8Array, start = 0): boolean =>
-  head[start] === 1 && ((head[start + 1] as number) & headFlags.expiring) !== 0
+export const hasFieldExpiry = (head: Uint8Array): boolean =>
+  head[0] === 1 && ((head[1] as number) & headFlags.expiring) !== 0
 
 /** The number of elements. */
 export const sizeOf = (head: Buffer): number => uint32At(head, sizeAt)

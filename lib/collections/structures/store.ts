@@ -53,8 +53,8 @@ export interface CollectionStore extends WorkCounter {
   random(): number
   /** Bytes that no other call returns, in any database. */
   randomBytes(count: number): Uint8Array
-  /** Precedes the first write that needs this format. It throws a CacheMiss until the directory has it. */
-  requireFormat(format: DataFormat): void
+  /** Nothing calls it. */
+  requireFormat?(format: DataFormat): void
   /** Is called before work that ends in writes. A host that begins again at the first write does so here, which is sooner. */
   expectWrites?(): void
   /** A field gets an expiry time. Its removal will take about this many units. */

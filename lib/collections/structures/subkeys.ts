@@ -17,8 +17,8 @@ import { allocateKey } from './memory.ts'
 import type { CollectionStore } from './store.ts'
 
 export const subkeyPrefix = 1
-const ownerPrefix = 2
-const timerPrefix = 3
+export const ownerPrefix = 2
+export const timerPrefix = 3
 export const subkeyKinds = { page: 0, member: 1, fieldTime: 2 } as const
 export const subkeyPrefixBytes = 2 + idBytes
 

@@ -88,13 +88,12 @@ export class Flusher {
   }
 
   *#write(batch: readonly FrozenMemtable[], newest: FrozenMemtable): Task<void> {
-    const { engine, installer, layout, snapshots, emit } = this.#context
+    const { engine, tree, installer, layout, snapshots, emit } = this.#context
     const memtables = batch.map((one) => one.memtable)
-    const lasting = layout.lastingOptions()
+    const lasting = layout.lastingOptions(tree.version)
     const table = this.#isInKeyOrder || this.#isDiskBound(batch) ? lasting : tableOptions
-    const bytesMin = layout.largeValueBytes
+    const bytesMin = layout.largeValueBytes(tree.version)
     const separates = bytesMin > 0 && memtables.some((one) => native.memtableStats(one).valueBytesMax >= bytesMin)
-    if (separates || table.compression !== undefined) yield* installer.requireFormat2()
     const output = newFile(this.#context)
     const values = separates ? { bytesMin, output: newFile(this.#context), table: lasting } : undefined
     const risingBytes = Math.ceil(risingShare * newest.fullBytes)

@@ -1,8 +1,15 @@
 // Layout: how new files are written: their compression, and from which size on values go to value files.
+//
+// A directory of format 1 gets neither, so flushes and merges never have to raise the format.
 
 import type native from '#native'
+import { features, firstFormat } from '../../base/features.ts'
 import { type CompressionName, compressions, type Settings, tableOptions } from '../../options/options.ts'
 import type { StoredOptions } from '../../options/stored-options.ts'
+import type { Version } from '../tree/version.ts'
+
+const isPlainOnly = ({ dataFormat = firstFormat }: Version): boolean =>
+  dataFormat < features.valueFilesAndCompression.format
 
 type LayoutSettings = Pick<Settings, 'compression' | 'largeValueBytes'>
 
@@ -32,17 +39,18 @@ export class Layout {
   }
 
   /** 0: all values stay in tables. */
-  get largeValueBytes(): number {
-    return this.allowsFormat2() ? this.#settings.largeValueBytes : 0
+  largeValueBytes(version: Version): number {
+    return this.allowsFormat2() && !isPlainOnly(version) ? this.#settings.largeValueBytes : 0
   }
 
   /**
    * The options for a file that will probably stay for long. They have `compression` only if blocks may be compressed.
    */
-  lastingOptions(): native.TableOptions {
+  lastingOptions(version: Version): native.TableOptions {
     const { compression } = this.#settings
     const others = [...this.#spaces].filter(([, name]) => name !== compression)
-    if (!this.allowsFormat2() || (compression === 'none' && others.length === 0)) return tableOptions
+    if (!this.allowsFormat2() || isPlainOnly(version) || (compression === 'none' && others.length === 0))
+      return tableOptions
     const spaces = others.map(([id, name]) => ({ id, compression: compressions.indexOf(name) }))
     return { ...tableOptions, compression: compressions.indexOf(compression), spaces }
   }

@@ -71,8 +71,7 @@ export class CompactionRunner {
   }
 
   *#merge(compaction: Compaction, limits: OutputLimits): Task<TableFile[]> {
-    const options = this.#context.layout.lastingOptions()
-    if (options.compression !== undefined) yield* this.#context.installer.requireFormat2()
+    const options = this.#context.layout.lastingOptions(this.#context.tree.version)
     if (this.#isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closing.')
     const isValueGc = compaction.outputLevel === valueLevel
     const { job, files } = isValueGc
@@ -204,7 +203,7 @@ function startMerge(
 ): Started {
   const { engine, tree, layout } = context
   const inputs = tablesOf(compaction.inputs)
-  const inlinesValues = compaction.reason === 'manual' && layout.largeValueBytes === 0
+  const inlinesValues = compaction.reason === 'manual' && layout.largeValueBytes(tree.version) === 0
   const cutBytesMin = Math.min(compaction.cutBytesMin ?? Number.POSITIVE_INFINITY, limits.bytes / 2)
   const most = outputsNeeded(inputs, 2 * cutBytesMin, inlinesValues ? referredBytesOf(inputs) : 0, limits.entries)
   const pieces = compaction.cutsAlways ? (compaction.cutAfter?.length ?? 0) : 0

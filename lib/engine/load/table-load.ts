@@ -16,7 +16,6 @@ import { startTask } from '../../disk/tasks.ts'
 import { tableBytesMaxOn } from '../compaction/file-sizes.ts'
 import { flushFacts } from '../compaction/flusher.ts'
 import type { Layout } from '../compaction/layout.ts'
-import { formatOf } from '../tree/manifest.ts'
 import { type NewFile, writtenTables } from '../tree/new-files.ts'
 import type { TableFile } from '../tree/version.ts'
 import type { Spaces } from '../write/spaces/spaces.ts'
@@ -203,6 +202,7 @@ class SortedRuns {
     }
     this.#filledBytes += frame.copy(this.#filling, this.#filledBytes, frameStartBytes, frameStartBytes + payloadBytes)
     this.#mayHaveHeads ||= batch.mayHaveHeads
+    this.#context.writer.observers.presence.note(batch.systemPrefixes)
     this.added.operations += operations
     this.added.bytes += payloadBytes
     return this.#filledBytes >= this.runBytes
@@ -305,8 +305,9 @@ class LoadedTables implements InstallableTables {
 
   /** Merges the runs into tables, on two threads. `check` is called before each table, and cancels by throwing. */
   async write(check: () => void): Promise<void> {
-    const { engine, settings, tree, health } = this.#context
+    const { engine, settings, tree, health, installer } = this.#context
     await this.#runs.finish()
+    await installer.raiseFormat()
     const tableBytes = Math.min(settings.tableBytes, tableBytesMaxOn(tree.version, health.spaceBytes))
     this.#partitions = await outcome(native.divideRuns(engine, this.#runs.sorter, tableBytes))
     const lanes = [true, false].map(async (usesFlushLane) => {
@@ -325,10 +326,10 @@ class LoadedTables implements InstallableTables {
   }
 
   async #writePartition(partition: number, usesFlushLane: boolean): Promise<void> {
-    const { engine, layout } = this.#context
+    const { engine, layout, tree } = this.#context
     const { sorter, sizes } = this.#runs
-    const table = layout.lastingOptions()
-    const bytesMin = layout.largeValueBytes
+    const table = layout.lastingOptions(tree.version)
+    const bytesMin = layout.largeValueBytes(tree.version)
     const output = this.#newFile()
     const separates = bytesMin > 0 && sizes.valueBytesMax >= bytesMin
     const values = separates ? { bytesMin, output: this.#newFile(), table } : undefined
@@ -348,7 +349,7 @@ class LoadedTables implements InstallableTables {
 
   async open(): Promise<void> {
     const { directory, recovered, tree, installer } = this.#context
-    await installer.resumeAfterFullDisk(formatOf(this.files))
+    await installer.resumeAfterFullDisk()
     for (const file of this.files) {
       await recovered.disk.rename(join(directory, loadName(file.number)), join(directory, tableName(file.number)))
       await tree.open(file)

@@ -1,16 +1,16 @@
 // Installer: the last steps of each flush and compaction. It makes the names of the new tables durable, appends the
 // edit to the manifest, switches to the new view, and removes files that are no longer needed. If the edit fails, the
-// new tables are removed, unless the edit may have reached the manifest.
+// new tables are removed, unless the edit may have reached the manifest. It also raises the format version.
 
-import type { DataFormat } from '../../base/data-format.ts'
-import { poisoned, type VarveError } from '../../base/errors.ts'
-import { type Format, features } from '../../base/features.ts'
+import { baseFormat, type DataFormat } from '../../base/data-format.ts'
+import { poisoned, type VarveError, wouldBlock } from '../../base/errors.ts'
+import { firstFormat } from '../../base/features.ts'
 import { callNative, type Disk, isShortage } from '../../disk/fs.ts'
 import { isTransientIoError } from '../../disk/retries.ts'
 import { finish, startTask, type Task } from '../../disk/tasks.ts'
 import type { FileGc } from './file-gc.ts'
 import type { FrozenMemtable, LsmTree } from './lsm-tree.ts'
-import { formatOf, type Manifest } from './manifest.ts'
+import type { Manifest } from './manifest.ts'
 import { applyEdit, type TableFile, type VersionEdit } from './version.ts'
 
 export interface InstallerContext {
@@ -47,7 +47,6 @@ const editsShare = 1 / 4
 export class Installer {
   readonly #context: InstallerContext
   #failure: VarveError | undefined
-  #raising: Promise<void> | undefined
 
   constructor(context: InstallerContext) {
     this.#context = context
@@ -83,8 +82,7 @@ export class Installer {
     try {
       if (tables.length > 0) yield disk.syncDirectory(directory)
       for (const table of tables) yield tree.open(table)
-      // The manifest must state the format before it names such a table.
-      yield* this.#renewManifest(formatOf(tables, edit.dataFormat))
+      yield* this.#renewManifest()
     } catch (error) {
       if (this.#failure === undefined) yield* this.#discard(tables, around)
       throw error
@@ -125,28 +123,47 @@ export class Installer {
     )
   }
 
-  /** Must precede a job that may write a file of format 2, so that an older version never sees such a file. */
-  *requireFormat2(): Task<void> {
-    const { format } = features.valueFilesAndCompression
-    if (this.#context.manifest.format < format) yield* this.#renewManifest(format)
+  /** Whether the directory has yet to take the format that all writes need. */
+  get lacksBaseFormat(): boolean {
+    return this.#format < baseFormat
   }
 
-  /** Must precede the first entry of this format in the log, so that an older version never sees one. */
-  async requireDataFormat(dataFormat: DataFormat): Promise<void> {
-    while ((this.#context.tree.version.dataFormat ?? 1) < dataFormat) {
-      this.#raising ??= this.install({ add: [], remove: [], dataFormat }, [], []).finally(() => {
-        this.#raising = undefined
-      })
-      await this.#raising
+  get #format(): DataFormat {
+    return this.#context.tree.version.dataFormat ?? firstFormat
+  }
+
+  /** Resolves when the manifest durably states at least this format. A failure, as on a full disk, changes nothing. */
+  raiseFormat(format: DataFormat = baseFormat): Promise<void> {
+    return startTask(this.#raiseFormat(format))
+  }
+
+  /** `raiseFormat` that blocks, and throws its error. */
+  raiseFormatNow(): void {
+    let failure: unknown = wouldBlock('The first write has to wait for the manifest. Make it an asynchronous one.')
+    const raising = this.#raiseFormat(baseFormat)
+    function* attempt(): Task<void> {
+      try {
+        yield* raising
+      } catch (error) {
+        failure = error
+      }
     }
+    finish(startTask(attempt()))
+    if (this.lacksBaseFormat) throw failure
+  }
+
+  *#raiseFormat(dataFormat: DataFormat): Task<void> {
+    if (this.#format >= dataFormat) return
+    yield* this.#renewManifest(dataFormat)
+    callNative(() => this.#context.tree.install({ add: [], remove: [], dataFormat }, []))
   }
 
   /** Makes the manifest writable again after a full disk. Rejects if there is still no space. */
-  resumeAfterFullDisk(format?: Format): Promise<void> {
-    return startTask(this.#renewManifest(format))
+  resumeAfterFullDisk(): Promise<void> {
+    return startTask(this.#renewManifest())
   }
 
-  *#renewManifest(format: Format | undefined): Task<void> {
+  *#renewManifest(format?: DataFormat): Task<void> {
     try {
       const { manifest, nextNumber, reserveBytes } = this.#context
       yield manifest.renew(nextNumber, format, reserveBytes() > 0 ? editsShare * reserveBytes() : undefined)

@@ -2,7 +2,7 @@
 // and identities are base64url. In a cluster member, `member` identifies it, and `flushed` includes the `membership` of
 // the group. The first line contains the complete state:
 //
-//   5d3c9f10 {"format":1,"add":[],"flushed":{"index":0,"term":0,"timeMs":0,"sequence":0},"syncedIndex":0,"nextNumber":1}
+//   5d3c9f10 {"format":5,"add":[],"flushed":{"index":0,"term":0,"timeMs":0,"sequence":0},"syncedIndex":0,"nextNumber":1}
 //
 // It also has the stored `options` and the `lineage`. Versions up to 0.2.0 ignore both, and leave them out of the
 // manifests that they write. Versions up to 0.8.0 do the same with `timeAnchor`.
@@ -16,7 +16,7 @@
 import native from '#native'
 import { type DataFormat, dataFormatOf, isKnownFormat } from '../../base/data-format.ts'
 import { missingKey, VarveError } from '../../base/errors.ts'
-import { type Format, features, firstFormat, newestFormat } from '../../base/features.ts'
+import { firstFormat, newestFormat } from '../../base/features.ts'
 import { atOnce, type Pausing } from '../../base/source.ts'
 import { checkedLine, contentOfFile } from '../../disk/checked-line.ts'
 import { currentName, join, manifestName, parentOf, temporaryName } from '../../disk/files.ts'
@@ -32,41 +32,13 @@ import {
   editedLevels,
   emptyVersion,
   type FlushedState,
-  filesOf,
-  hasHeads,
-  isValueFile,
   type MemberIdentity,
   type TableFile,
   type Version,
   type VersionEdit
 } from './version.ts'
 
-/**
- * The format of a database with these tables. Format 2 adds compressed blocks and value files. Versions that
- * cannot read them refuse the directory by the number.
- */
-export function formatOf(tables: readonly TableFile[], dataFormat: DataFormat = 1): Format {
-  if (dataFormat > firstFormat) return dataFormat
-  if (tables.some(hasHeads)) return features.collections.format
-  return tables.some((table) => (table.compressedBlocks ?? table.referredBytes) !== undefined || isValueFile(table))
-    ? features.valueFilesAndCompression.format
-    : 1
-}
-
-export const formatOfVersion = ({ levels, dataFormat }: Version): Format => formatOf(filesOf(levels), dataFormat)
-
 const tablesPerStep = 1024
-
-/** `formatOf` in steps. */
-export function* formatSteps(placed: readonly PlacedTable[], dataFormat: DataFormat | undefined): Pausing<Format> {
-  let format = formatOf([], dataFormat)
-  for (let at = 0; at < placed.length; at += 8 * tablesPerStep) {
-    if (at > 0) yield
-    const found = formatOf(placed.slice(at, at + 8 * tablesPerStep).map(({ table }) => table))
-    if (found > format) format = found
-  }
-  return format
-}
 
 /** A table as it is written in the JSON. */
 export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'> {
@@ -261,17 +233,16 @@ export function manifestNameIn(path: string, bytes: Buffer): string {
 export const encodeState = (version: Version, nextNumber: number): Buffer =>
   atOnce(encodeStateSteps(version, nextNumber))
 
-export function* encodeStateSteps(version: Version, nextNumber: number, format?: Format): Pausing<Buffer> {
+export function* encodeStateSteps(version: Version, nextNumber: number): Pausing<Buffer> {
   const { levels, flushed, syncedIndex, member, options, lineage, timeAnchor } = version
   const add: PlacedTable[] = []
   for (const [level, tables] of levels.entries()) {
     for (const table of tables) if (add.push({ level, table }) % (8 * tablesPerStep) === 0) yield
   }
   const of = member === undefined ? {} : { member }
-  const stated = format ?? (yield* formatSteps(add, version.dataFormat))
   return yield* encodeEdit(
     { add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage, timeAnchor },
-    stated
+    version.dataFormat ?? firstFormat
   )
 }
 
@@ -337,12 +308,8 @@ export class Manifest {
   /** The size of the lines after the first. */
   #editBytes = 0
 
-  /** The format in the first line of the file. */
-  #format: Format
-
-  private constructor(place: Location, name: string, version: Version, format: Format, firstBytes: number) {
+  private constructor(place: Location, name: string, version: Version, firstBytes: number) {
     this.#firstBytes = firstBytes
-    this.#format = format
     this.#place = place
     this.#name = name
     this.#version = version
@@ -357,20 +324,15 @@ export class Manifest {
     nextNumber: number
   ): Promise<Manifest> {
     const place = { disk, directory }
-    const format = formatOfVersion(version)
-    const first = await inTurns(encodeStateSteps(version, nextNumber, format))
+    const first = await inTurns(encodeStateSteps(version, nextNumber))
     const name = await startTask(writeFirst(place, number, first))
     await startTask(renameCurrent(place))
-    return new Manifest(place, name, version, format, first.length)
+    return new Manifest(place, name, version, first.length)
   }
 
   /** Whether the errors so far have changed nothing, or only what `renew` repairs. */
   get isIntact(): boolean {
     return this.#failure === undefined || isFull(this.#failure)
-  }
-
-  get format(): Format {
-    return this.#format
   }
 
   /**
@@ -424,21 +386,22 @@ export class Manifest {
 
   /**
    * Continues in a new file if the present one can no longer be used: after a full disk, if the next open would not read
-   * it, if it is too long, or if the next edit needs a higher `format` than it states. Rejects while there is no space,
+   * it, if it is too long, or if it states a lower `format`. Only the first line can state one. Rejects while there is no space,
    * without changing anything. Rejects with VARVE_LOCKED if CURRENT names an unknown manifest, which only another
    * process can have written. `roomBytes` lowers the limit of the edits on a small disk.
    */
-  renew(nextNumber: () => number, format: Format = 1, roomBytes = Number.POSITIVE_INFINITY): Promise<void> {
+  renew(nextNumber: () => number, format: DataFormat = 1, roomBytes = Number.POSITIVE_INFINITY): Promise<void> {
     return this.#queue.add(this.#renew(nextNumber, format, roomBytes))
   }
 
-  *#renew(nextNumber: () => number, format: Format, roomBytes: number): Task<void> {
+  *#renew(nextNumber: () => number, format: DataFormat, roomBytes: number): Task<void> {
     const { bytes, share } = this.#editBytesMax
     const isLong = this.#editBytes > Math.max(Math.min(bytes, roomBytes), share * this.#firstBytes)
-    if (!isFull(this.#failure) && (yield* this.#isInForce()) && format <= this.#format && !isLong) return
-    const stated = format > this.#format ? format : this.#format
+    const isRaised = format > (this.#version.dataFormat ?? firstFormat)
+    if (!isFull(this.#failure) && (yield* this.#isInForce()) && !isRaised && !isLong) return
+    const version = isRaised ? { ...this.#version, dataFormat: format } : this.#version
     const number = nextNumber()
-    const first = yield* stepByStep(encodeStateSteps(this.#version, number + 1, stated))
+    const first = yield* stepByStep(encodeStateSteps(version, number + 1))
     const name = yield* writeFirst(this.#place, number, first)
     const { disk, directory } = this.#place
     const nameBefore = this.#name
@@ -457,7 +420,7 @@ export class Manifest {
     }
     this.#name = name
     this.#failure = undefined
-    this.#format = stated
+    this.#version = version
     this.#firstBytes = first.length
     this.#editBytes = 0
     yield* ignoringError(disk.unlink(join(directory, nameBefore)))

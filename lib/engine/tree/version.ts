@@ -8,7 +8,6 @@ import type native from '#native'
 import { assert } from '../../base/assert.ts'
 import type { TimeAnchor } from '../../base/clock.ts'
 import { type DataFormat, laterFormat } from '../../base/data-format.ts'
-import { features, firstFormat } from '../../base/features.ts'
 import type { ResumePoint } from '../../base/resume-token.ts'
 import { atOnce, type Pausing } from '../../base/source.ts'
 import { limits } from '../../options/options.ts'
@@ -315,14 +314,8 @@ function withState(version: Version, edit: VersionEdit, levels: Levels): Version
     options: edit.options === undefined ? version.options : changedOptions(version.options, edit.options),
     lineage: edit.lineage ?? version.lineage,
     timeAnchor: edit.timeAnchor ?? version.timeAnchor,
-    dataFormat: dataFormatAfter(version, edit)
+    dataFormat: laterFormat(version.dataFormat, edit.dataFormat)
   }
-}
-
-function dataFormatAfter(version: Version, edit: VersionEdit): DataFormat | undefined {
-  const stated = laterFormat(version.dataFormat, edit.dataFormat)
-  if (stated > firstFormat) return stated
-  return edit.add.some(({ table }) => hasHeads(table)) ? features.collections.format : undefined
 }
 
 const withGarbage = (file: TableFile, bytes: number | undefined): TableFile =>

@@ -32,7 +32,7 @@ export interface ApplierContext {
   readonly idleMaintenance: IdleMaintenance
   readonly turn: Turn
   readonly time: Time
-  readonly observers: Pick<WriteObservers, 'meter'>
+  readonly observers: Pick<WriteObservers, 'meter' | 'presence'>
   /** Keeps others from replacing the memtable until the work has ended. */
   readonly occupy: (work: () => Promise<void>) => Promise<void>
   /** The error after which nothing is applied any more; undefined if there was none. */
@@ -158,9 +158,10 @@ export class Applier {
 
   // It does not end with the database, whose close may flush the memtable.
   async #applySubBatches(entry: Applicable, membership: unknown): Promise<void> {
-    const { engine } = this.#context
+    const { engine, observers } = this.#context
     let before = 0
     for (const { payload, operations } of subBatchesOf(entry.payload)) {
+      observers.presence.notePayload(payload)
       const after = entry.operations - before - operations
       const apply = () => native.applyRecords(engine, entry.index, entry.index, payload, before, after)
       if (after === 0) return this.#applySlice([entry], membership, apply)
@@ -181,7 +182,9 @@ export class Applier {
 
   /** `applyRest` completes an entry whose first sub-batches are applied. */
   #applySlice(slice: readonly Applicable[], membership: unknown, applyRest?: () => number): void {
-    const { engine, scheduler, time, idleMaintenance } = this.#context
+    const { engine, scheduler, time, idleMaintenance, observers } = this.#context
+    if (applyRest === undefined)
+      for (const { payload, operations } of slice) if (operations > 0) observers.presence.notePayload(payload)
     const next = positionAfter(this.#position, slice)
     const memtableBytes = this.#orPoison(() => {
       const bytes = applyRest?.() ?? this.#applyRecords(slice)

@@ -11,6 +11,7 @@ import type { Batch } from '../../bytes/batch.ts'
 import { type KeyFilter, type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
 import { frameStartBytes } from '../../bytes/frame.ts'
 import type { Turn } from '../read/turn.ts'
+import { CollectionPresence } from './collection-presence.ts'
 
 export interface WriteListener {
   /** Records are decoded only while this is true. */
@@ -56,6 +57,8 @@ export class WriteObservers {
   listener: WriteListener | undefined
   watcher: KeyWatcher | undefined
   meter: RecordMeter | undefined
+  /** It is no observer of operations: it learns only which kinds of subkeys a record has. */
+  readonly presence = new CollectionPresence()
   readonly #turn: Turn
   /** What is left to show of the last record. */
   #rest: Rest | undefined
@@ -71,6 +74,7 @@ export class WriteObservers {
 
   /** Shows a record that was written on the event loop. */
   show(batch: Batch, isOwn: boolean): void {
+    this.presence.note(batch.systemPrefixes)
     const watcher = this.#watcherOf(batch, isOwn)
     watcher?.written(operationsOf(payloadOf(batch), false, 0, watcher.mayWant))
     if (this.listener === undefined) return
@@ -80,6 +84,7 @@ export class WriteObservers {
 
   /** Announces the record that a thread writes. `cancel` has to follow before its batch is freed. */
   expect(batch: Batch, isOwn: boolean): void {
+    this.presence.note(batch.systemPrefixes)
     this.#expect(batch, isOwn, this.#watcherOf(batch, isOwn))
   }
 

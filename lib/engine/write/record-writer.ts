@@ -7,10 +7,14 @@
 // A full disk, or a file of the log that cannot be opened, fails only the records that meet it. After another I/O error
 // the content of the log is unknown, so the database is *poisoned*: all later writes fail with `failure`.
 //
+// The first record in a directory of an earlier format waits until the manifest states the base format. It does so in the
+// write queue if it can, and blocks otherwise.
+//
 // For example, a record has two puts, of which one has `sync: true`. Reads see both at once. With the default durability,
 // the plain put resolves without waiting for the disk, and the other after the next sync of the log.
 
 import native from '#native'
+import { noop } from '../../base/empty.ts'
 import { nativeCode, poisoned, toVarveError, withoutFrames } from '../../base/errors.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { frameEndBytes, frameStartBytes } from '../../bytes/frame.ts'
@@ -18,6 +22,7 @@ import { isFull, isPermanent } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { type Durability, limits } from '../../options/options.ts'
 import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
+import type { Installer } from '../tree/installer.ts'
 import { Backpressure, type BackpressureContext } from './backpressure.ts'
 import { payloadOf, type RecordMeter, WriteObservers } from './observer.ts'
 import { type PendingRecord, type RecordFacts, rejectRecord } from './pending-record.ts'
@@ -31,8 +36,14 @@ export interface RecordWriterContext extends BackpressureContext {
   readonly budget: { noteWritten(payloadBytes: number, operations: number): void; catchUp(): void } | undefined
 }
 
+export type FormatRaiser = Pick<Installer, 'lacksBaseFormat' | 'raiseFormat' | 'raiseFormatNow'>
+
 export class RecordWriter {
   readonly #context: RecordWriterContext
+  /** Undefined once the directory has the base format, and if the owner writes the records. */
+  #raiser: FormatRaiser | undefined
+  /** Whether the next record has waited for an attempt to raise the format. */
+  #hasWaited = false
   /** Whether a thread is using the log and the memtable. */
   readonly #isThreadWriting: () => boolean
   readonly #pending = new Set<Promise<unknown>>()
@@ -50,11 +61,29 @@ export class RecordWriter {
   /** Set by each read. The event loop then has other work, so the next sync should not block it (`#writesAlone`). */
   hasRead = false
 
-  constructor(context: RecordWriterContext, isThreadWriting: () => boolean) {
+  constructor(context: RecordWriterContext, isThreadWriting: () => boolean, raiser: FormatRaiser | undefined) {
     this.#context = context
+    this.#raiser = raiser?.lacksBaseFormat === true ? raiser : undefined
     this.#isThreadWriting = isThreadWriting
     this.backpressure = new Backpressure(context, (work) => this.track(work))
     this.observers = new WriteObservers(context.turn)
+  }
+
+  get lacksFormat(): boolean {
+    return this.#raiser?.lacksBaseFormat === true
+  }
+
+  /** For `QueuedRecord.prepare`. After a failure the record makes a second attempt, and reports the error of that. */
+  readonly prepareFormat = (): Promise<void> | undefined => {
+    if (!this.lacksFormat || this.#hasWaited || this.failure !== undefined) return undefined
+    this.#hasWaited = true
+    return this.#raiser?.raiseFormat().catch(noop)
+  }
+
+  #raiseFormatNow(raiser: FormatRaiser): void {
+    this.#hasWaited = false
+    raiser.raiseFormatNow()
+    this.#raiser = undefined
   }
 
   /** Writes the record on the event loop, and empties the batch. */
@@ -116,6 +145,7 @@ export class RecordWriter {
     try {
       // The database may have been poisoned while the record was in the write queue.
       if (this.failure !== undefined) throw this.failure
+      if (this.#raiser !== undefined) this.#raiseFormatNow(this.#raiser)
       log.expect(record.isDurable)
       try {
         memtableBytes = native.write(engine, frame, payloadBytes, operations, clock())
@@ -143,6 +173,7 @@ export class RecordWriter {
     if (this.#refuses(record)) return () => batch.free()
     try {
       if (this.failure !== undefined) throw this.failure
+      if (this.#raiser !== undefined) this.#raiseFormatNow(this.#raiser)
       log.expect(record.isDurable)
       this.observers.expect(batch, record.isOwn)
       this.#unmetered = { payload: payloadOf(batch), sequenceBefore: native.visibleSequence(engine) }

@@ -5,8 +5,8 @@
 // read begins (`drain`). Later writes then open a new record. A submitted record takes one of two paths:
 //
 // - Usually record-writer.ts writes it at once to the log and the memtable. It is then *applied*: reads see it.
-// - It waits in the write queue (write-queue.ts) if it is so large that a thread has to write it, or if that queue is
-//   not empty.
+// - It waits in the write queue (write-queue.ts) if it is so large that a thread has to write it, if that queue is
+//   not empty, or if the format of the directory has to be raised first.
 //
 // Some writes have to read first: those into a space with indexes, conditional writes, and the calls of collections. If
 // they cannot read at once, they are *deferred*: they take a place in the write queue, and compute their operations when
@@ -26,7 +26,7 @@ import { limits } from '../../options/options.ts'
 import { Completion, type Deriving } from './derived.ts'
 import type { WriteObservers } from './observer.ts'
 import { durablePart, newRecord, type PendingRecord, rejectRecord } from './pending-record.ts'
-import { RecordWriter, type RecordWriterContext } from './record-writer.ts'
+import { type FormatRaiser, RecordWriter, type RecordWriterContext } from './record-writer.ts'
 import { type QueuedRecord, WriteQueue } from './write-queue.ts'
 
 export interface WriterContext extends RecordWriterContext {
@@ -83,10 +83,11 @@ export class Writer {
    */
   beforeNext: (() => void) | undefined = undefined
 
-  constructor(context: WriterContext) {
+  /** `raiser` is missing if the writes go to an owner. */
+  constructor(context: WriterContext, raiser?: FormatRaiser) {
     this.#context = context
     this.#queue = new WriteQueue(context.turn)
-    this.#recordWriter = new RecordWriter(context, () => this.#queue.isWriting)
+    this.#recordWriter = new RecordWriter(context, () => this.#queue.isWriting, raiser)
   }
 
   get failure(): Error | undefined {
@@ -310,7 +311,7 @@ export class Writer {
     const start = async () => (complete() ? this.#recordWriter.writeOnThread(record, batch) : noop)
     const queued: QueuedRecord = {
       weight: record.weight,
-      prepare: () => this.#whileUnfinished(() => completion.prepare(true)),
+      prepare: () => this.#recordWriter.prepareFormat() ?? this.#whileUnfinished(() => completion.prepare(true)),
       // The size is known only after `prepare`.
       get start() {
         return isLarge(batch) ? start : undefined
@@ -553,8 +554,12 @@ export class Writer {
     batch.finish()
     if (batch.operations === 0) this.#submitEmpty(record)
     else if (this.#isAtFront) this.#submitAtFront(record, batch)
-    else if (isLarge(batch) || this.#queue.last !== undefined) this.#enqueue(record, batch)
+    else if (this.#mustWait(batch) || this.#queue.last !== undefined) this.#enqueue(record, batch)
     else this.#recordWriter.write(record, batch)
+  }
+
+  #mustWait(batch: Batch): boolean {
+    return isLarge(batch) || this.#recordWriter.lacksFormat
   }
 
   // Like any write, an empty one vouches for those before it.
@@ -569,7 +574,7 @@ export class Writer {
   #submitAtFront(record: PendingRecord, batch: Batch): void {
     this.#writeSuccessor()
     this.#queuedSequence += batch.operations
-    if (this.#mayQueue && isLarge(batch)) this.#enqueue(record, batch)
+    if (this.#mayQueue && this.#mustWait(batch)) this.#enqueue(record, batch)
     else this.#recordWriter.write(record, batch)
   }
 
@@ -578,6 +583,7 @@ export class Writer {
     if (!this.#isAtFront) this.#queuedSequence = this.#submittedSequence() + batch.operations
     this.#add({
       weight: batch.operations,
+      prepare: this.#recordWriter.prepareFormat,
       start: isLarge(batch) ? () => this.#recordWriter.writeOnThread(record, batch) : undefined,
       writeNow: () => this.#recordWriter.write(record, batch)
     })

@@ -1,7 +1,6 @@
 // Derives the index writes of a batch of the library. REQUIRES, for all functions: earlier writes are applied.
 
 import { noop } from '../../base/empty.ts'
-import { features } from '../../base/features.ts'
 import { checkHeapAt, heapCosts } from '../../base/heap.ts'
 import { textOf } from '../../base/key-text.ts'
 import { SliceCounter, unsliced } from '../../base/slices.ts'
@@ -9,11 +8,9 @@ import { CacheMiss, putFlags, type Range, type Source } from '../../base/source.
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
 import type { Fetches, Slices } from '../../engine/write/derived.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
-import { documentAt, type IndexSource } from '../model/document.ts'
+import type { IndexSource } from '../model/document.ts'
 import type { Sink } from '../model/sink.ts'
-import { coveredBy } from '../model/stored-index.ts'
 import { Derivation } from '../write/derive.ts'
-import { checkFits } from '../write/misfits.ts'
 import type { LiveIndex } from './live-index.ts'
 import type { IndexContext } from './store.ts'
 
@@ -91,40 +88,15 @@ export function noteMiss(error: unknown, fetches: Fetches | undefined): void {
   fetches.push(error.fetch().catch(noop))
 }
 
-/** Refuses the misfits of a batch for a vector index that has no entries yet, because its record is not written. */
-export function checkVectors({ definition }: LiveIndex, { before, after, keys }: Changes, fetches?: Fetches): void {
-  for (const key of keys) {
-    const documentIn = (at: IndexSource) => coveredBy(definition, documentAt(at, textOf(key), key))
-    try {
-      const document = documentIn(after)
-      if (document !== undefined)
-        checkFits(definition, documentIn(before), document, definition.attributes[0]?.termsOf(document).size === 1)
-    } catch (error) {
-      noteMiss(error, fetches)
-    }
-  }
-}
-
-// A write that cannot wait, as when a synchronous read or a snapshot has brought it forward, precedes the manifest. Until
-// then, and after a crash or a failure until the next `open`, the fingerprint of the record makes earlier versions build
-// the index again.
-function raiseFormat(context: IndexContext, mayWait: boolean): void {
-  const { format } = features.neighbours
-  if (context.dataFormat >= format) return
-  if (mayWait) throw new CacheMiss(() => context.prepareFormat(format))
-  context.prepareFormat(format).catch(noop)
-}
-
 /** With `fetches`, it pauses within long documents, and between those of a long batch. REQUIRES: there is an index. */
 export function* deriveChanges(
   indexes: readonly LiveIndex[],
   { before, after, keys, ranges }: Changes,
   sink: Sink,
-  fetches: Fetches | undefined,
-  mayWait = fetches !== undefined
+  fetches: Fetches | undefined
 ): Slices {
   const { context } = (indexes[0] as LiveIndex).store
-  const derivation = new Derivation(indexes, before, after, sink, () => raiseFormat(context, mayWait))
+  const derivation = new Derivation(indexes, before, after, sink)
   // A repair or a restore writes only what was stored, and a server checks its requests itself.
   derivation.acceptsMisfits = context.skipsUnbuiltIndexes
   for (const range of ranges) {

@@ -20,7 +20,6 @@ import { buildStateIn, isOutdatedIn } from '../model/catalog.ts'
 import { coversHashes } from '../model/declaration.ts'
 import { Definition } from '../model/definition.ts'
 import type { IndexSource } from '../model/document.ts'
-import { formatOfRecord } from '../model/logged-format.ts'
 import {
   eraseIndex,
   hasOnlyRanges,
@@ -33,10 +32,9 @@ import {
 } from '../model/records.ts'
 import { sinkOf } from '../model/sink.ts'
 import { everything } from '../model/spans.ts'
-import { refusesMisfits } from '../write/misfits.ts'
 import { isNewValue, undeclaredError } from '../write/refusals.ts'
 import { allowWorkOn } from '../write/work.ts'
-import { type Changes, changesOf, changesOfCollection, checkVectors, deriveChanges, noteMiss } from './batch-changes.ts'
+import { changesOf, changesOfCollection, deriveChanges, noteMiss } from './batch-changes.ts'
 import { hasMark, isStoredAsUnique, readRecords, recordsNow } from './catalog.ts'
 import { LiveIndex } from './live-index.ts'
 import { agreesWithFunction, agreesWithIndex } from './sample.ts'
@@ -56,6 +54,8 @@ export interface Declarations {
 }
 
 type Context = IndexContext & { readonly declarations?: Declarations | undefined }
+
+const nullsFormat = features.storedNulls.format
 
 export class IndexedSpace implements Derived {
   readonly store: IndexStore
@@ -87,9 +87,8 @@ export class IndexedSpace implements Derived {
   static async maintainAll(context: IndexContext): Promise<void> {
     for (const indexed of IndexedSpace.#all(context)) {
       for (const name of indexed.names()) {
-        // The process may have ended between the record and the manifest (`#create`, batch-changes.ts).
-        const record = indexed.#records.get(name)
-        if (record?.definition !== undefined) await context.prepareFormat(formatOfRecord(record)).catch(noop)
+        // The process may have ended between the record and the manifest (`#create`).
+        if (indexed.#records.get(name)?.laterNulls === true) await context.prepareFormat(nullsFormat).catch(noop)
         indexed.#maintain(name)
         await context.turn.spend(sampleWeight)
       }
@@ -112,14 +111,9 @@ export class IndexedSpace implements Derived {
     for (const live of all) await live.idle()
     if (!isWritable()) return
     for (const { isInterrupted, definition } of all) {
-      if (!isInterrupted) continue
-      // Only this format lets the next run continue the build (`#resumeBuild`).
-      if (definition.declaration !== undefined)
-        await context.installer.requireDataFormat(features.hashAndVectorIndexes.format)
-      else {
-        const text = `The build of the index '${definition.name}' takes longer than close waits, and starts over in each run. Await index.ready in one run, give close a longer timeoutMs, or use an index by field.`
-        logWarning(context.settings, text)
-      }
+      if (!isInterrupted || definition.declaration !== undefined) continue
+      const text = `The build of the index '${definition.name}' takes longer than close waits, and starts over in each run. Await index.ready in one run, give close a longer timeoutMs, or use an index by field.`
+      logWarning(context.settings, text)
     }
   }
 
@@ -390,7 +384,7 @@ export class IndexedSpace implements Derived {
     checkMayBuild(store.context, name, reason)
     const old = this.#records.get(name)
     const definition = this.#storable(declared)
-    const hasFormat = store.context.dataFormat >= definition.format
+    const hasFormat = definition.format < nullsFormat || store.context.dataFormat >= nullsFormat
     const record = { ...newRecord(definition, { id: 0, space: space.name, spaceId: space.id }) }
     const isComplete = hasFormat && this.#needsNoBuild(definition)
     const { isWritten, done: written } = store.writeNow((batch, into) => {
@@ -401,7 +395,7 @@ export class IndexedSpace implements Derived {
       if (isComplete) noteComplete(sinkOf(batch), systemSpace, record.id)
     })
     // This record precedes the manifest, so that a synchronous put can follow. Its "+" protects it meanwhile (records.ts).
-    const raised = isWritten && record.laterNulls && store.context.prepareFormat(formatOfRecord(record)).catch(noop)
+    const raised = isWritten && record.laterNulls && store.context.prepareFormat(nullsFormat).catch(noop)
     const done = raised ? written.then(() => raised) : written
     const live = new LiveIndex(store, space, record, definition)
     if (!isComplete || !isWritten) live.build(hasFormat ? done : live.storeLater(done))
@@ -414,15 +408,9 @@ export class IndexedSpace implements Derived {
   }
 
   // A new build of the same declaration keeps the form of the index, so that it does not raise the format.
-  // While a process of an earlier release shares the database, an index of several columns is built without null terms.
   #storable(definition: Definition): Definition {
     const same = this.recordFor(definition)
-    if (same !== undefined) return definition.storedAs(same)
-    const pid = this.store.context.processWithout?.(features.storedNulls.format)
-    if (pid === undefined) return definition
-    if (definition.storedNulls !== 'all') return definition.storedAs({})
-    const text = `The option nulls of the index '${definition.name}' needs data format ${features.storedNulls.format}, which process ${pid} cannot read. Upgrade varve in all processes that share the database, and declare the index again.`
-    throw new VarveError('VARVE_UNSUPPORTED', text)
+    return same === undefined ? definition : definition.storedAs(same)
   }
 
   async drop(name: string): Promise<void> {
@@ -481,8 +469,7 @@ export class IndexedSpace implements Derived {
       const indexes = this.#maintained(records, before, batch, hasPuts, operations)
       if (indexes.length === 0) return undefined
       const changes = changesOf(before, operations, this.coversHashes)
-      const stored = storedAmong(indexes, changes, fetches)
-      if (stored.length > 0) return deriveChanges(stored, changes, sinkOf(batch), fetches)
+      return deriveChanges(indexes, changes, sinkOf(batch), fetches)
     } catch (error) {
       noteMiss(error, fetches)
     }
@@ -494,9 +481,8 @@ export class IndexedSpace implements Derived {
     const before = this.#latest(mayBlock)
     const records = [...this.#records.values()].filter(({ definition }) => coversHashes(definition))
     const indexes = this.#maintained(records, before, batch, workspace.grows)
-    const changes = changesOfCollection(before, workspace, key)
-    const stored = storedAmong(indexes, changes, undefined)
-    if (stored.length > 0) deriveChanges(stored, changes, sinkOf(batch), undefined, !mayBlock).next()
+    if (indexes.length > 0)
+      deriveChanges(indexes, changesOfCollection(before, workspace, key), sinkOf(batch), undefined).next()
   }
 
   // Returns the indexes that a write has to update or to fit, and marks the others as outdated.
@@ -515,7 +501,7 @@ export class IndexedSpace implements Derived {
         if (live.diskFault !== undefined && live.blocksPuts && hasPuts && batch.puts > 0)
           refuseSuspended(live, live.diskFault)
         live.writes++
-        if (live.isStored || refusesMisfits(live.definition)) indexes.push(live)
+        if (live.isStored) indexes.push(live)
         continue
       }
       if (hasPuts && live === undefined && record.definition === undefined)
@@ -564,13 +550,6 @@ export class IndexedSpace implements Derived {
   erase(batch: Batch): void {
     for (const { id } of this.#records.values()) eraseIndex(sinkOf(batch), byIds, id)
   }
-}
-
-// Returns the indexes whose records are written. The others only check the vectors of the changes.
-function storedAmong(indexes: LiveIndex[], changes: Changes, fetches: Fetches | undefined): LiveIndex[] {
-  if (indexes.every(({ isStored }) => isStored)) return indexes
-  for (const live of indexes) if (!live.isStored) checkVectors(live, changes, fetches)
-  return indexes.filter(({ isStored }) => isStored)
 }
 
 export const droppedIndexError = (name: string): VarveError =>

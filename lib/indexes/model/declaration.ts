@@ -1,7 +1,7 @@
 // Declaration: an index as a front end declares it and its record stores it. These types are a storage format.
 // `varve/client` checks declarations too, so this file must not need the addon.
 
-import type { DataFormat } from '../../base/data-format.ts'
+import { baseFormat, type DataFormat } from '../../base/data-format.ts'
 import { invalid } from '../../base/errors.ts'
 import { features } from '../../base/features.ts'
 import { checkOptions } from '../../base/known-options.ts'
@@ -29,13 +29,8 @@ export type Declaration = FieldDeclaration | { readonly schema: Schema }
 const fieldOptions = ['hashes', 'numeric', 'vector', 'nulls'] as const
 
 /** Returns the data format that a directory needs for the record. An index by function has no declaration. */
-export function formatOfDeclaration(declaration: Declaration | undefined): DataFormat {
-  if (declaration === undefined) return 1
-  if ('nulls' in declaration) return features.storedNulls.format
-  return 'schema' in declaration || declaration.hashes !== undefined || declaration.vector !== undefined
-    ? features.hashAndVectorIndexes.format
-    : 1
-}
+export const formatOfDeclaration = (declaration: Declaration | undefined): DataFormat =>
+  declaration !== undefined && 'nulls' in declaration ? features.storedNulls.format : baseFormat
 
 export const coversHashes = (declaration: Declaration | undefined): boolean =>
   declaration !== undefined &&

@@ -3,7 +3,6 @@
 import { createHash } from 'node:crypto'
 import type { DataFormat } from '../../base/data-format.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
-import { firstFormat } from '../../base/features.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import type { WorkCounter } from '../../base/slices.ts'
@@ -130,7 +129,8 @@ export class Definition implements Coverage {
       this.attributes = this.#attributesOfFields(source)
       this.hasOtherValue = otherValuesOf(source)
       if (source.vector !== undefined) this.problemOf = problemsOfVector(source, source.vector)
-      if (this.format === firstFormat) described = [version, unique, source.fields]
+      const isPlain = source.hashes === undefined && source.vector === undefined && !('nulls' in source)
+      if (isPlain) described = [version, unique, source.fields]
     }
     this.coversHashes = coversHashes(this.declaration)
     this.fingerprint = createHash('sha256').update(JSON.stringify(described)).digest('base64url')

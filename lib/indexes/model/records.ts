@@ -21,11 +21,10 @@
 // build has found duplicates has "duplicates":"found" or "removed", and a "+" after its fingerprint. varve 0.2.0 knows
 // neither. No declaration there has these fingerprints, so its writes withdraw the mark 'complete'.
 // The record of a unique index by function has "unique":true, unless varve 0.3.0 or earlier has built it.
-// With its first neighbour, a record gets "neighbours":true, which needs data format 5. It gets the "+" too, so an
-// earlier version that opens the directory before the manifest states that format builds the index again.
+// With its first neighbour, a record gets "neighbours":true and the "+".
 // The record of an index of several columns has "laterNulls":true and the "+", unless varve 0.8.0 or earlier has built it,
-// or a cluster below version 8, or an owner beside a process of such a release. That needs data format 6, as does
-// a declaration with "nulls":true.
+// or a cluster below version 8. That needs data format 6, as does a declaration with "nulls":true. By the "+", an
+// earlier version that opens the directory before the manifest states that format builds the index again.
 //
 // The marks are withdrawn by deleting them, because a full disk accepts deletes. Versions of varve without indexes
 // ignore all of these entries.

@@ -103,7 +103,7 @@ export class Derivation {
     before: IndexSource,
     after: IndexSource,
     sink: Sink,
-    beforeNeighbours: BeforeNeighbours
+    beforeNeighbours: BeforeNeighbours = () => {}
   ) {
     this.#indexes = indexes
     this.#before = before

@@ -45,7 +45,6 @@ export interface CheckOptions {
   readonly onProgress?: ((done: number, total: number) => void) | undefined
   /** Throws to end the check. */
   readonly checkGoesOn?: () => void
-  readonly onHead?: (head: Buffer) => void
   /** Is called for each large collection that passes. */
   readonly onSound?: (id: Uint8Array, described: Omit<DamagedCollection, 'error'>) => void
   /** Is called for each orphan that the orphan GC cannot find. */
@@ -188,7 +187,6 @@ class Check {
       ...(type === undefined ? { size: 0 } : { type, size: head.value.readUInt32BE(sizeAt) })
     })
     this.#count++
-    this.#options.onHead?.(head.value)
     try {
       const collection = type && wholeCollectionOf(store, key, head)
       if (type === undefined) throw damaged(key, 'its head cannot be read')

@@ -1,12 +1,10 @@
 // Repairs the collections of a database whose files are intact. It writes only if the check has found something.
 
-import type { DataFormat } from '../../base/data-format.ts'
 import type { Steps } from '../../base/source.ts'
 import type { LocalStore } from '../../collections/calls/store.ts'
 import { readableCollectionOf } from '../../collections/structures/any.ts'
 import { Bitmap } from '../../collections/structures/bitmaps/bitmap.ts'
 import { isPaged } from '../../collections/structures/head.ts'
-import { formatOfHead } from '../../collections/structures/head-format.ts'
 import { rebuild } from '../../collections/structures/rebuild.ts'
 import { fetched } from '../../collections/structures/store.ts'
 import { allSubkeysOf, deleteAllSubkeys, ownsSubkeys } from '../../collections/structures/subkeys.ts'
@@ -15,6 +13,7 @@ import { writeExclusively } from '../../database/exclusive-writes.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KeyBound, LostKeys } from '../files/lost.ts'
 import { type CheckOptions, checkCollections, type DamagedCollection, isOwned } from './check.ts'
+import { mayHaveCollections } from './traces.ts'
 
 /** A collection that a repair has found damaged. */
 export interface RepairedCollection extends DamagedCollection {
@@ -38,34 +37,31 @@ export interface CollectionRepair extends Pick<CheckOptions, 'onProgress'> {
 
 const mayBeOlder = 'Some of its entries may be lost, so members may be missing or have older values.'
 
-/** @internal */
-export async function repairCollections(repair: CollectionRepair): Promise<RepairedCollection[]> {
+/** Resolves to undefined if there are no collections. @internal */
+export async function repairCollections(repair: CollectionRepair): Promise<RepairedCollection[] | undefined> {
   const { open, lost, isDryRun, checkGoesOn } = repair
   const kept: RepairedCollection[] = []
   const ownerless: Buffer[] = []
-  // The files show only that there are collections, so a lost manifest may have stated a later format.
-  let missingFormat: DataFormat | undefined
-  const { damaged } = await using(open(true), (database) =>
-    checkCollections(database, {
+  const checked = await using(open(true), async (database) => {
+    if (!(await mayHaveCollections(Database.componentsOf(database)))) return undefined
+    return checkCollections(database, {
       ...repair,
-      onHead: (head) => {
-        if (formatOfHead(head) > database.dataFormat) missingFormat = formatOfHead(head)
-      },
       onOwnerless: (id) => ownerless.push(id),
       onSound: (id, described) => {
         if (lost.some((range) => touches(range, id)))
           kept.push({ ...described, error: mayBeOlder, action: 'kept', sizeKept: described.size })
       }
     })
-  )
-  if (isDryRun || (damaged.length + ownerless.length === 0 && missingFormat === undefined))
+  })
+  if (checked === undefined) return undefined
+  const { damaged } = checked
+  if (isDryRun || damaged.length + ownerless.length === 0)
     return [...damaged.map((one) => ({ ...one, action: 'rebuilt' as const })), ...kept]
   return using(open(false), async (database) => {
     const components = Database.componentsOf(database)
     // It would delete the subkeys of a head whose owner record names a former key.
     components.orphanGc.end()
     database.skipUnbuiltIndexes()
-    await database.prepareFormat(missingFormat ?? 1)
     const mending = new Mending(database, checkGoesOn)
     const repaired = await mending.rebuildAll(damaged)
     for (const id of ownerless) await mending.deleteSubkeys(id)

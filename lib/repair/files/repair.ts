@@ -15,9 +15,8 @@
 import native from '#native'
 import { type Cancellation, type CopyOptions, Progress } from '../../backup/copies/cancellation.ts'
 import { withDatabase } from '../../backup/copies/environment.ts'
-import { type DataFormat, laterFormat } from '../../base/data-format.ts'
+import { baseFormat, laterFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
-import { features } from '../../base/features.ts'
 import { incompleteRestore, lockDirectory, noDatabase } from '../../disk/directory.ts'
 import {
   clusterFileName,
@@ -34,14 +33,7 @@ import type { Disk } from '../../disk/fs.ts'
 import { checkIdentity } from '../../disk/identity.ts'
 import { applyKey, checkKeyCopy } from '../../disk/key-files.ts'
 import { newLineage } from '../../engine/tree/lineage.ts'
-import {
-  emptyVersion,
-  hasHeads,
-  type Levels,
-  type TableFile,
-  type Version,
-  withoutMembership
-} from '../../engine/tree/version.ts'
+import { emptyVersion, type Levels, type Version, withoutMembership } from '../../engine/tree/version.ts'
 import type { Environment } from '../../options/options.ts'
 import { type KeyOption, keyOf } from '../../options/values.ts'
 import { type ExaminedLog, examineLog, type SavedLog, saveLog } from './log.ts'
@@ -64,7 +56,6 @@ export interface RepairedFiles {
   readonly keptIn?: string
   /** The absolute path of the directory. */
   readonly path: string
-  readonly dataFormat: DataFormat
 }
 
 /** For the indexes of value files, in which each reference is looked up. */
@@ -177,8 +168,7 @@ class RepairRun {
       ok: files.length === 0,
       files,
       isLossy: files.some(({ lost }) => lost.length > 0),
-      path: this.#context.directory,
-      dataFormat: this.#state.version?.dataFormat ?? 1
+      path: this.#context.directory
     }
     this.#cancellation.check()
     if (report.ok || this.#context.isDryRun) return report
@@ -197,7 +187,7 @@ class RepairRun {
         this.#isSwitching = true
       }
     })
-    return { ...report, keptIn, dataFormat: next.dataFormat ?? 1 }
+    return { ...report, keptIn }
   }
 
   async #examineIdentity(): Promise<DamagedFile[]> {
@@ -306,13 +296,9 @@ class RepairRun {
     const newest = saved?.table === undefined ? [] : [saved.table]
     // A log that stays proves that nothing is lost, so its sequences remain valid.
     const hasEnded = saved !== undefined || version?.lineage?.ended !== undefined
-    const dataFormat = laterFormat(
-      this.#state.dataFormat,
-      [...files, ...newest].some(showsCollections) ? features.collections.format : 1
-    )
     return {
       options,
-      dataFormat,
+      dataFormat: laterFormat(this.#state.dataFormat, baseFormat),
       lineage: { ...newLineage(this.#context.random), ...(hasEnded && { ended: 'repaired' }) },
       levels: levels.map((tables, level) => (level === 0 ? [...newest, ...tables] : tables.map(withUncountedGarbage))),
       // A new write must not get the sequence of a value without a reference, because it would refer to that value.
@@ -324,11 +310,6 @@ class RepairRun {
     }
   }
 }
-
-// The subkeys of collections (collections/structures/subkeys.ts) are the first keys of the system space, and so
-// of a table.
-const showsCollections = (table: TableFile): boolean =>
-  hasHeads(table) || (table.keyFirst[0] === 0 && (table.keyFirst[1] === 1 || table.keyFirst[1] === 2))
 
 // Replaces each damaged table by the table with its saved entries, on the same level.
 function replacedIn(version: Version, examined: readonly Examined[]): Levels {

@@ -24,8 +24,6 @@ interface Receiver {
 export class Channel {
   /** The id of the other process, as its greeting states it. */
   peerPid = 0
-  /** The newest data format that the other process can read. Only the owner learns it. */
-  peerFormat = Number.POSITIVE_INFINITY
   readonly #socket: Socket
   readonly #closed: Promise<void>
   #receiver: Receiver | undefined

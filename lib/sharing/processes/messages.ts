@@ -1,7 +1,7 @@
-// The messages between the processes of a shared database, besides those of rpc/messages.ts. A change needs another
-// `protocolVersion` (socket.ts).
+// The messages between the processes of a shared database, besides those of rpc/messages.ts. All processes have the
+// same `protocolVersion` (socket.ts), so no message allows for an older receiver. The first change of a message or its
+// meaning after a release has to raise that number.
 
-import type { DataFormat } from '../../base/data-format.ts'
 import type { EventName } from '../../base/events.ts'
 import type { ReadReport } from '../../engine/tree/read-work.ts'
 import type { ListedReads } from '../../engine/write/transactions/recent-reads.ts'
@@ -40,28 +40,23 @@ export interface IndexClaim extends IndexName {
 export type Task =
   | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'endTurn' }
   /**
-   * With `holdMs`, the lease lasts that long and also stops the plain writes of other processes. Version 0.5.0 ignores it.
-   * With `reads`, it stops only what meets these. Versions up to 0.6.0 ignore them.
+   * With `holdMs`, the lease lasts that long and also stops the plain writes of other processes.
+   * With `reads`, it stops only what meets these.
    */
   | {
       readonly type: 'takeTurn'
       readonly holdMs?: number | undefined
       readonly reads?: readonly ListedReads[] | undefined
     }
-  /** Version 0.3.0 neither sends nor reads `format`, and means 3. */
-  | { readonly type: 'prepareCollections'; readonly format?: DataFormat }
   | CacheCall
   | { readonly type: 'backupToArchive'; readonly incremental: boolean }
-  /** Versions up to 0.8.0 answer with nothing. */
   | { readonly type: 'takeOverArchive' }
   | { readonly type: 'compact'; readonly first: string; readonly last: string }
   | { readonly type: 'compress'; readonly space: string; readonly compression: CompressionName }
-  /** Versions up to 0.6.0 neither send nor read `givesWay`, and their pins never give way. */
-  | { readonly type: 'pin' | 'unpin'; readonly copy: number; readonly givesWay?: boolean }
-  /** Releases tables of a pin, and answers with its state. Versions up to 0.6.0 answer with nothing. */
+  | { readonly type: 'pin' | 'unpin'; readonly copy: number }
+  /** Releases tables of a pin, and answers with its state. */
   | { readonly type: 'release'; readonly copy: number; readonly tables: readonly number[] }
-  /** Versions up to 0.8.0 neither send nor read `isTentative`. */
-  | { readonly type: 'declare'; readonly index: SentIndex; readonly isTentative?: boolean }
+  | { readonly type: 'declare'; readonly index: SentIndex; readonly isTentative: boolean }
   | { readonly type: 'build'; readonly index: SentIndex }
   | { readonly type: 'dropIndex'; readonly space: string; readonly name: string }
 
@@ -75,22 +70,21 @@ export const ranks = { unable: 0, guest: 1, plain: 2, archiving: 3 } as const
 
 /**
  * `functions`: all indexes by function that the process has declared. `closing`: asks the owner to sync the log, and
- * then to end the connection. `claims`: those that no task tells this owner; varve 0.3.0 neither sends nor reads them.
+ * then to end the connection. `claims`: those that no task tells this owner.
  */
 export type NoticeToOwner =
   | {
       readonly notice: 'hello'
       readonly functions: readonly SentIndex[]
-      readonly claims?: readonly IndexClaim[]
+      readonly claims: readonly IndexClaim[]
       readonly durability: Durability
       readonly rank: number
       readonly isOpening: boolean
     }
-  | { readonly notice: 'functions'; readonly functions: readonly SentIndex[]; readonly claims?: readonly IndexClaim[] }
+  | { readonly notice: 'functions'; readonly functions: readonly SentIndex[]; readonly claims: readonly IndexClaim[] }
   | { readonly notice: 'ping' | 'closing' }
-  /** Asks for `resting`, and for one `moved` at the next change of POSITION. Up to 0.4.0, an owner takes it for a ping. */
+  /** Asks for `resting`, and for one `moved` at the next change of POSITION. */
   | { readonly notice: 'rest' }
-  /** Up to 0.7.0, an owner takes it for a ping. */
   | ({ readonly notice: 'reads' } & ReadReport)
 
 /** `stats` answers a ping, and precedes events and the answers of tasks. */

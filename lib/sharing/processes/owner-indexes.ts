@@ -72,8 +72,6 @@ export class OwnerIndexes {
   readonly #own: DeclaredIndexes
   readonly #serving: Serving
   readonly #claims = new WeakMap<Declarer, Map<string, Claim>>()
-  /** A process of varve 0.3.0 forgets a declaration that another one replaces, so rules 2 and 3 do not apply to it. */
-  readonly #forgetful = new WeakSet<Declarer>()
   /** The messages that `beforeWrites` has dealt with. */
   readonly #prepared = new WeakSet<Requests>()
   /** The spaces with a unique index whose function this owner lacks, while a process that has it may still take over. */
@@ -95,10 +93,9 @@ export class OwnerIndexes {
   }
 
   /** Takes the claims of a process that has connected. Its requests have to wait for the result. */
-  async greet(from: Declarer, claims: readonly IndexClaim[] | undefined): Promise<void> {
+  async greet(from: Declarer, claims: readonly IndexClaim[]): Promise<void> {
     this.#gathering ??= this.#gather()
-    if (claims === undefined) this.#forgetful.add(from)
-    this.note(from, claims ?? from.functions.map((index) => ({ ...index, index })))
+    this.note(from, claims)
     for (let waitedMs = 0; !from.isGone; waitedMs += pauseMs) {
       // The program of a new owner may still declare the function of a stored index.
       const isEarly = waitedMs < this.#components.settings.ownerTimeoutMs
@@ -275,7 +272,7 @@ export class OwnerIndexes {
 
   /** Applies rule 2 to the next writes of a process. */
   refusalsFor(from: Declarer): Refusals | undefined {
-    if (this.#unrestricted.has(from) || this.#forgetful.has(from)) return undefined
+    if (this.#unrestricted.has(from)) return undefined
     if (this.#suspendedOf(from).some(({ failure }) => failure !== undefined)) this.restore()
     const refusals = new Map<KnownSpace, { error: Error; coversHashes: boolean }>()
     for (const { index, knownSpace, hasOtherKeys } of this.#declarationsOf(from)) {
@@ -371,9 +368,7 @@ export class OwnerIndexes {
   }
 
   #suspendedOf(from: Declarer): Declaration[] {
-    return this.#declarationsOf(from).filter(
-      ({ index }) => !this.#of(index).maintains(index) && (!this.#forgetful.has(from) || this.#isStored(index))
-    )
+    return this.#declarationsOf(from).filter(({ index }) => !this.#of(index).maintains(index))
   }
 
   #isStored(index: SentIndex): boolean {

@@ -1,10 +1,8 @@
 // Owner: serves an ordinary open database to all processes that share its directory, its own process among them.
 
 import type { Cancel } from '../../base/clock.ts'
-import { dataFormatOf } from '../../base/data-format.ts'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
-import { features } from '../../base/features.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
@@ -15,7 +13,7 @@ import { inTurns } from '../../disk/steps.ts'
 import { afterChange } from '../../disk/watch.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import { encodeStateSteps } from '../../engine/tree/manifest.ts'
-import type { CopyPin, PinnedVersion } from '../../engine/tree/version-pins.ts'
+import type { CopyPin } from '../../engine/tree/version-pins.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Durability } from '../../options/options.ts'
 import { type Question, type Requests, type SentWait, sentError } from '../rpc/messages.ts'
@@ -41,7 +39,7 @@ interface Peer extends Declarer {
   readonly wire: Wire
   readonly isLocal: boolean
   /** The versions of its running checkpoints and backups. */
-  readonly pinned: Map<number, Promise<PinnedVersion & Partial<CopyPin>>>
+  readonly pinned: Map<number, Promise<CopyPin>>
   functions: readonly SentIndex[]
   durability: Durability
   rank: number
@@ -81,7 +79,6 @@ export class Owner {
   constructor(components: Components, declared: DeclaredIndexes, rank: number) {
     this.#rank = rank
     this.components = components
-    components.processWithout = (format) => [...this.#peers].find(({ wire }) => wire.peerFormat < format)?.wire.peerPid
     this.#commitLeases = new CommitLeases(components)
     this.#indexes = new OwnerIndexes(components, declared, {
       peers: this.#peers,
@@ -231,7 +228,7 @@ export class Owner {
     if (!('functions' in message)) return
     peer.functions = message.functions
     if (message.notice === 'hello') this.#greet(peer, message)
-    else this.#indexes.note(peer, message.claims ?? [])
+    else this.#indexes.note(peer, message.claims)
     if (peer.rank > this.#rank && this.#indexes.areMaintainedBy(peer)) peer.takeOver()
   }
 
@@ -288,8 +285,6 @@ export class Owner {
         return Buffer.from(JSON.stringify(await components.admin.backupToArchive(task.incremental)))
       case 'takeOverArchive':
         return Buffer.from(JSON.stringify(await components.admin.takeOverArchive()))
-      case 'prepareCollections':
-        return components.prepareFormat(dataFormatOf(task.format ?? features.collections.format))
       case 'takeTurn':
         return this.#takeLease(peer, task)
       case 'endTurn':
@@ -306,7 +301,7 @@ export class Owner {
         return runCacheCall(components, task)
       case 'pin': {
         const { pins } = components.tree
-        const pinning = flushVisible(components).then(() => (task.givesWay ? pins.pinForCopy() : pins.pin()))
+        const pinning = flushVisible(components).then(() => pins.pinForCopy())
         peer.pinned.set(task.copy, pinning)
         return inTurns(encodeStateSteps((await pinning).version, components.nextNumber()))
       }
@@ -315,7 +310,7 @@ export class Owner {
       case 'unpin':
         return this.#unpin(peer, task.copy)
       case 'declare':
-        return this.#indexes.declare(task.index, peer, task.isTentative === true)
+        return this.#indexes.declare(task.index, peer, task.isTentative)
       case 'build':
         return this.#indexes.build(task.index, peer)
       case 'dropIndex':
@@ -333,9 +328,9 @@ export class Owner {
 
   async #releaseTables({ pinned }: Peer, { copy, tables }: Extract<Task, { type: 'release' }>): Promise<Buffer> {
     const pin = await pinned.get(copy)
-    for (const number of tables) pin?.release?.(number)
+    for (const number of tables) pin?.release(number)
     // An unknown pin has ended with an earlier owner or connection.
-    return Buffer.from(JSON.stringify(pin?.state?.() ?? { replaced: [], hasGivenWay: true }))
+    return Buffer.from(JSON.stringify(pin?.state() ?? { replaced: [], hasGivenWay: true }))
   }
 
   async #unpin({ pinned }: Peer, copy: number): Promise<void> {

@@ -4,7 +4,6 @@ import type native from '#native'
 import type { Backup } from '../../backup/copies/backup.ts'
 import type { CopySource, SourcePin } from '../../backup/copies/source.ts'
 import { noop } from '../../base/empty.ts'
-import { VarveError } from '../../base/errors.ts'
 import type { HealthState, Ownership } from '../../base/events.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { Components } from '../../components/components.ts'
@@ -76,10 +75,7 @@ export class RemoteAdmin implements Admin {
   }
 
   async #askForBase(task: Task): Promise<Backup> {
-    const answer = await this.#askAfterWrites(task)
-    if (answer.length > 0) return JSON.parse(answer.toString())
-    const text = `The owner of ${this.#directory} runs a version of varve without ${task.type}. Upgrade that process.`
-    throw new VarveError('VARVE_UNSUPPORTED', text)
+    return JSON.parse((await this.#askAfterWrites(task)).toString())
   }
 
   async drain(): Promise<void> {
@@ -113,7 +109,7 @@ export class RemoteAdmin implements Admin {
     const copy = this.#nextCopy++
     const unpin = (): void => void this.#process.ask({ type: 'unpin', copy }).catch(noop)
     try {
-      const manifest = await this.#askAfterWrites({ type: 'pin', copy, givesWay: true })
+      const manifest = await this.#askAfterWrites({ type: 'pin', copy })
       return { version: readManifest(this.#directory, manifest).version, unpin, ...this.#followPin(copy) }
     } catch (error) {
       // An owner that has paused still pins when it continues.

@@ -2,11 +2,10 @@
 // the owner, so the user's objects outlast a takeover. Reads use a mirror, which catches up at the start of each call.
 
 import native from '#native'
+import { assert } from '../../base/assert.ts'
 import type { DataFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
-import { VarveError } from '../../base/errors.ts'
 import type { Ownership } from '../../base/events.ts'
-import { features } from '../../base/features.ts'
 import { checkPermission } from '../../base/permissions.ts'
 import { timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
@@ -318,12 +317,7 @@ class SharingProcess implements AccessRules, MirrorUser {
   }
 
   async prepareFormat(format: DataFormat): Promise<void> {
-    if (this.dataFormat < format) await this.ask({ type: 'prepareCollections', format })
-    if (format > features.collections.format && this.dataFormat < format)
-      throw new VarveError(
-        'VARVE_UNSUPPORTED',
-        'The process that owns the database has no expiry of hash fields. Upgrade varve there.'
-      )
+    assert(this.dataFormat >= format, 'only the owner raises the format')
   }
 
   get dataFormat(): DataFormat {

@@ -1,6 +1,6 @@
 // Connects the processes that share a directory, and admits only those that may write it.
 //
-//   owner → { protocol, pid, format, challenge? }     other → { protocol, pid, format }     owner → 'welcome'
+//   owner → { protocol, pid, challenge? }     other → { protocol, pid }     owner → 'welcome'
 //
 // The owner sends a challenge unless the permissions of the socket are proof enough. The other process then creates an
 // empty file with the challenge in its name, and the owner renames it. So each has seen the other write the directory.
@@ -12,15 +12,14 @@ import { rename, unlink, writeFile } from 'node:fs/promises'
 import { createConnection, createServer } from 'node:net'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
-import { features, newestFormat } from '../../base/features.ts'
 import { permissionFault } from '../../base/permissions.ts'
 import { timers } from '../../base/timers.ts'
 import { join, socketName } from '../../disk/files.ts'
 import { Channel } from './channel.ts'
 import { createSocketFile, isId, newId, type SocketFile, withAddress } from './socket-file.ts'
 
-/** It has to change whenever two versions of varve would misunderstand each other's messages. */
-export const protocolVersion = 1
+/** Only processes with the same number share a directory. All releases up to 0.8.0 have 1. */
+export const protocolVersion = 2
 
 const welcome = 'welcome'
 /** With more connections that have not greeted, the oldest is closed. */
@@ -29,8 +28,6 @@ const strangersMax = 128
 interface Greeting {
   readonly protocol: number
   readonly pid: number
-  /** The newest data format that the process can read. Until format 6, no greeting has stated it. */
-  readonly format?: number
   readonly challenge?: string | undefined
 }
 
@@ -75,7 +72,6 @@ async function admit(channel: Channel, directory: string, { isPrivate, pipeId }:
   const peer = parsed(await channel.exchange(greeting(challenge)))
   if (peer?.protocol !== protocolVersion) return false
   channel.peerPid = peer.pid
-  channel.peerFormat = peer.format ?? features.neighbours.format
   if (challenge !== undefined) await rename(...proofPaths(directory, pipeId, challenge))
   return true
 }
@@ -139,7 +135,7 @@ function proofPaths(directory: string, pipeId: string, challenge: string): [crea
 }
 
 const greeting = (challenge?: string): string =>
-  JSON.stringify({ protocol: protocolVersion, pid: process.pid, format: newestFormat, challenge } satisfies Greeting)
+  JSON.stringify({ protocol: protocolVersion, pid: process.pid, challenge } satisfies Greeting)
 
 function parsed(text = ''): Greeting | undefined {
   try {

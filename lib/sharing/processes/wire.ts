@@ -6,17 +6,7 @@ import type { Channel } from './channel.ts'
 
 export type Wire = Pick<
   Channel,
-  | 'peerPid'
-  | 'peerFormat'
-  | 'isWritable'
-  | 'queuedBytes'
-  | 'start'
-  | 'send'
-  | 'pause'
-  | 'resume'
-  | 'keepAlive'
-  | 'end'
-  | 'destroy'
+  'peerPid' | 'isWritable' | 'queuedBytes' | 'start' | 'send' | 'pause' | 'resume' | 'keepAlive' | 'end' | 'destroy'
 >
 
 /**
@@ -32,7 +22,6 @@ export function localWires(): [Wire, Wire] {
   }
   const wire = (side: 0 | 1): Wire => ({
     peerPid: process.pid,
-    peerFormat: Number.POSITIVE_INFINITY,
     isWritable: true,
     queuedBytes: 0,
     start: (...receiver) => {

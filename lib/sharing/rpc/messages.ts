@@ -1,7 +1,6 @@
 // The messages between an attached thread and the owner of its database. A message is a text of JSON and bytes. The
 // bytes are the batches of its requests, one after the other, in the format of the log.
 
-import type { DataFormat } from '../../base/data-format.ts'
 import { type ErrorCode, toVarveError, VarveError } from '../../base/errors.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { textOfKey } from '../../bytes/codec.ts'
@@ -25,21 +24,13 @@ export interface SentWait {
   readonly waitMs: number | null
 }
 
-/** An owner of 0.3.0 would ignore further fields beside `by`. It refuses this form, in which it finds no addend. */
-export interface SentIncrement {
-  readonly by: number
-  readonly isMsgpack: boolean
-  readonly expiresAtMs: number
-}
-
 /**
  * `singles` stands for consecutive puts and deletes, each of which has a result of its own. The calls from `writeIf` on
  * concern the key of the first operation of their batch. `reportsExistence` asks which deleted keys existed
- * (existence.ts); an owner of 0.3.0 ignores it.
+ * (existence.ts).
  */
 export type Call =
   | { readonly type: 'attach' }
-  | { readonly type: 'prepareFormat'; readonly format: DataFormat }
   | { readonly type: 'write'; readonly reportsExistence?: true }
   | { readonly type: 'singles'; count: number }
   | { readonly type: 'collection'; readonly request: SentRequest; readonly wait?: SentWait }
@@ -47,8 +38,7 @@ export type Call =
   | { readonly type: 'commit'; readonly checks: readonly SentCheck[]; readonly timeMs: number }
   | { readonly type: 'drop'; readonly name: string }
   | { readonly type: 'writeIf'; readonly expected: SentExpected }
-  | { readonly type: 'increment'; readonly by: number }
-  | { readonly type: 'increment'; readonly extended: SentIncrement }
+  | { readonly type: 'increment'; readonly by: number; readonly isMsgpack: boolean; readonly expiresAtMs: number }
   | { readonly type: 'expireAt'; readonly timeMs: number }
 
 export interface Requests {

@@ -1,7 +1,7 @@
 // OwnerCalls: runs a request of an attached thread through the owner's write path, which creates spaces and maintains
 // indexes as it does for the owner's own writes.
 
-import { type DataFormat, dataFormatOf } from '../../base/data-format.ts'
+import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { CacheMiss, putFlags } from '../../base/source.ts'
 import { Batch } from '../../bytes/batch.ts'
@@ -34,13 +34,11 @@ export interface OwnerCallsContext extends ExistenceContext {
   readonly conditional: ConditionalWrites
   readonly decisions: Decisions
   readonly time: Time
-  readonly dataFormat: DataFormat
   readonly collections: {
     write(space: KnownSpace, request: CollectionRequest, sync: boolean): Promise<unknown>
     wait(space: KnownSpace, request: CollectionRequest, sync: boolean, limits: WaitLimits): Promise<unknown>
   }
   checkWritable(): void
-  prepareFormat(format: DataFormat): Promise<void>
 }
 
 export interface ReceivedRequest {
@@ -97,13 +95,11 @@ export class OwnerCalls {
     }
     if (call.type === 'drop') return spaces.drop(call.name, sync)
     // A write that began before the thread attached does not tell it of new spaces, so it has to end first.
-    if (call.type === 'attach') return Promise.resolve(writer.drain()).then(() => this.#context.dataFormat)
-    if (call.type === 'prepareFormat') return this.#context.prepareFormat(dataFormatOf(call.format))
+    if (call.type === 'attach') return Promise.resolve(writer.drain()).then(noop)
     const [first, second] = [...operationsOf(request.payload, true)] as [Put | Del, Put]
     const place = { space: this.#spaceOf(first.space, request), key: first.key }
     if (call.type === 'increment') {
-      const { by, isMsgpack, expiresAtMs } =
-        'extended' in call ? call.extended : { by: call.by, isMsgpack: false, expiresAtMs: never }
+      const { by, isMsgpack, expiresAtMs } = call
       return conditional.increment(
         place,
         { by, codec: isMsgpack ? msgpackCounterCodec() : undefined, expiresAtMs },

@@ -4,7 +4,6 @@ import { checkSignal, onAbort, unlessAborted } from '../../base/abort.ts'
 import { afterAnyTime, type Cancel } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import type { VarveError } from '../../base/errors.ts'
-import { features } from '../../base/features.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import type { CollectionRequest, Item } from '../../collections/api/backend.ts'
@@ -25,9 +24,6 @@ import type { RemoteSpaces } from './remote-writes.ts'
 /** For how long after its `waitMs` a read still waits for the answer of the owner. */
 const graceMs = 250
 
-/** An owner of 0.3.0 fails in this way to look up a later operation. */
-const isUnknownOperation = (error: Error): boolean => error.message.endsWith('is not a function')
-
 export class RemoteCollectionCalls extends CollectionCalls {
   /** They end the waits of this thread. */
   readonly #ends = new Set<() => void>()
@@ -45,17 +41,10 @@ export class RemoteCollectionCalls extends CollectionCalls {
     more?: Pick<Call, 'begin' | 'wait'>
   ): Promise<unknown> {
     const written = super.write(space, request, sync, more)
-    if (request.name === 'expire')
-      return written.catch(async (error: VarveError) => {
-        if (!isUnknownOperation(error)) throw error
-        // No field expires under such an owner, so `persist` has nothing to change.
-        return (await this.read(space, { ...request, name: 'ttl' }, undefined)) !== undefined
-      })
     const { codec } = request.flags
     if (codec?.isMsgpack !== true) return written
     return written.catch((error: VarveError) => {
-      const isOwnerUnable = error.code === 'VARVE_MISSING_PACKAGE' || isUnknownOperation(error)
-      if (!isOwnerUnable) throw error
+      if (error.code !== 'VARVE_MISSING_PACKAGE') throw error
       return super.write(space, { ...request, flags: { codec: { ...codec, isMsgpack: false } } }, sync)
     })
   }
@@ -131,8 +120,6 @@ export class RemoteCollectionCalls extends CollectionCalls {
     const { items } = call.request
     if (call.kind === 'write') {
       if (call.request.flags.codec?.isMsgpack === false) return false
-      // An owner of 0.3.0 would ignore the expiry, but it cannot raise the format.
-      if (call.request.flags.expiry !== undefined && this.context.dataFormat < features.fieldExpiry.format) return false
       if (Array.isArray(items)) this.#send(call, items)
       return Array.isArray(items)
     }
@@ -150,7 +137,6 @@ export class RemoteCollectionCalls extends CollectionCalls {
   protected override async startLong(call: Call): Promise<void> {
     if (call.request.flags.codec !== undefined)
       return call.resolve(await untilCommitted(() => this.#writeHere(call), this.#optimistic.withCommitLease))
-    if (call.request.flags.expiry !== undefined) await this.context.prepareFormat(features.fieldExpiry.format)
     const { items } = call.request
     const batch = new Batch()
     batch.beginBatch()

@@ -16,13 +16,11 @@ import {
   incremented,
   type SpaceKey
 } from '../../engine/write/conditional.ts'
-import { never } from '../../engine/write/expiry.ts'
 import { encodeApart } from '../../engine/write/spaces/encode-apart.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { TransactionAttempt } from '../../engine/write/transactions/attempt.ts'
 import { priorityMs, type WithCommitLease } from '../../engine/write/transactions/contest.ts'
 import { conflictsMax } from '../../engine/write/transactions/transactions.ts'
-import { type ExistenceContext, existenceAt } from './existence.ts'
 import { type Call, type SentCheck, sentCheck } from './messages.ts'
 import type { RemoteSpaces } from './remote-writes.ts'
 
@@ -34,7 +32,7 @@ export interface OptimisticWrites {
   readonly withCommitLease: WithCommitLease
 }
 
-interface RemoteContext extends ConditionalContext, ExistenceContext, OptimisticWrites {
+interface RemoteContext extends ConditionalContext, OptimisticWrites {
   readonly spaces: RemoteSpaces
 }
 
@@ -99,19 +97,9 @@ export class RemoteConditional implements ConditionalWrites {
       into(space)
       for (const { key } of keys) batch.del(space.id, key)
     }
-    // The state at the call stands in for the answer that an owner of 0.3.0 does not give.
-    const before = this.#context.snapshot(this.delMany)
-    try {
-      const reported = await this.#request<string | undefined>(
-        { space, keys: keys.map(({ key }) => key) },
-        { type: 'write', reportsExistence: true },
-        each,
-        false
-      )
-      return Array.from(reported ?? (await existenceAt(this.#context, before, keys)), (digit) => digit === '1')
-    } finally {
-      before.close()
-    }
+    const target = { space, keys: keys.map(({ key }) => key) }
+    const reported = await this.#request<string>(target, { type: 'write', reportsExistence: true }, each, false)
+    return Array.from(reported, (digit) => digit === '1')
   }
 
   #writeIf(
@@ -137,13 +125,15 @@ export class RemoteConditional implements ConditionalWrites {
   increment(place: SpaceKey, increment: Increment, sync: boolean): Promise<number> {
     const { by, codec, expiresAtMs } = increment
     checkAddend(by)
-    if (codec === undefined && expiresAtMs === never) return this.#onKey({ type: 'increment', by }, place, sync)
     if (codec?.isMsgpack === false) return this.#incrementHere(place, increment, sync)
-    const extended = { by, isMsgpack: codec !== undefined, expiresAtMs }
-    return this.#onKey<number>({ type: 'increment', extended }, place, sync).catch((error: VarveError) => {
-      const isOwnerUnable =
-        error.code === 'VARVE_MISSING_PACKAGE' || error.message.startsWith('increment takes a whole')
-      if (!isOwnerUnable) throw error
+    const sent = this.#onKey<number>(
+      { type: 'increment', by, isMsgpack: codec !== undefined, expiresAtMs },
+      place,
+      sync
+    )
+    if (codec === undefined) return sent
+    return sent.catch((error: VarveError) => {
+      if (error.code !== 'VARVE_MISSING_PACKAGE') throw error
       return this.#incrementHere(place, increment, sync)
     })
   }

@@ -33,7 +33,6 @@ export function remoteFactories(components: Components, connection: OwnerConnect
       new RemoteConditional({
         ...context,
         spaces: spaces(),
-        snapshot: (opened) => components.snapshot(opened),
         checkView,
         withCommitLease
       }),

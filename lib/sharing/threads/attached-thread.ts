@@ -2,7 +2,8 @@
 // and tables of the owner, and moves to their latest state at the start of each call. Its writes go to the owner.
 
 import native from '#native'
-import { type DataFormat, laterFormat } from '../../base/data-format.ts'
+import { assert } from '../../base/assert.ts'
+import type { DataFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { quietPauseMs } from '../../base/rest.ts'
@@ -68,7 +69,6 @@ class AttachedThread implements AccessRules {
   #hasOwnerClosed = false
   #hasPort = true
   /** What the owner has answered last. */
-  #dataFormat: DataFormat = 1
   /** Why the engine could not move to the state after the last replies. */
   #lag: unknown
 
@@ -119,11 +119,7 @@ class AttachedThread implements AccessRules {
   /** Resolves when the owner has answered. */
   async #greet(): Promise<void> {
     this.#alarm.set(tickMs.first)
-    const [format] = await Promise.all([
-      this.#link.request<DataFormat>({ type: 'attach' }, false),
-      this.#source.greet()
-    ])
-    this.#dataFormat = format
+    await Promise.all([this.#link.request({ type: 'attach' }, false), this.#source.greet()])
     this.#isOutdated = true
     this.beforeRead()
   }
@@ -186,14 +182,11 @@ class AttachedThread implements AccessRules {
   }
 
   get dataFormat(): DataFormat {
-    return this.#dataFormat
+    return this.#components.tree.version.dataFormat ?? 1
   }
 
   async prepareFormat(format: DataFormat): Promise<void> {
-    if (this.#dataFormat >= format) return
-    this.#components.checkWritable()
-    await this.#link.request({ type: 'prepareFormat', format }, false)
-    this.#dataFormat = laterFormat(this.#dataFormat, format)
+    assert(this.dataFormat >= format, 'only the owner raises the format')
   }
 
   beforeRead(): void {

@@ -1,15 +1,7 @@
 // FieldExpiry: a stand-alone server, or the leader of a cluster, removes the expired fields of hashes
 // (lib/collections/calls/field-removal.ts). Its steps are decisions, so watches and tracking see them like any write.
 
-import {
-  type Cancel,
-  type Clock,
-  features,
-  PassDriver,
-  rest,
-  type Wake,
-  WakeSignal
-} from '../../../lib/internal/base.ts'
+import { type Cancel, type Clock, PassDriver, rest, type Wake, WakeSignal } from '../../../lib/internal/base.ts'
 import {
   RemovalPass,
   type RemovalStep,
@@ -52,13 +44,14 @@ export class FieldExpiry {
   }
 
   /**
-   * Does nothing while no field has ever had an expiry, so it has to be repeated. It also ends a rest after the writes
+   * Does nothing while no field has an expiry, so it has to be repeated. It also ends a rest after the writes
    * that `expect` does not announce, such as those of the program.
    */
   start(): void {
     const store = this.#store
     if (this.#pass?.idleUntilMs === undefined) this.#writes.wake()
-    if (this.#driver !== undefined || this.#isClosed || store.databases.dataFormat < features.fieldExpiry.format) return
+    if (this.#driver !== undefined || this.#isClosed) return
+    if (this.#addedUnits === 0 && !store.databases.hasExpiringFields) return
     const time = store.cluster?.time
     const pass = new RemovalPass({
       decide: (from) => this.#decide(from),

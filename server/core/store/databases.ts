@@ -8,7 +8,7 @@
 //   swapped:<n>  true; the sequence of this entry tells change feeds when database n was last swapped
 
 import { type Database, type Space, VarveError } from '../../../lib/index.ts'
-import { type DataFormat, features, type Spans } from '../../../lib/internal/base.ts'
+import type { DataFormat, Spans } from '../../../lib/internal/base.ts'
 import { type Evictor, type EvictorOptions, evictorOf } from '../../../lib/internal/eviction.ts'
 import {
   Batch,
@@ -110,6 +110,18 @@ export class Databases {
 
   get dataFormat(): DataFormat {
     return this.#engine.dataFormat
+  }
+
+  get hasSubkeys(): boolean {
+    return this.#engine.collectionPresence.hasSubkeys
+  }
+
+  get hasExpiringFields(): boolean {
+    return this.#engine.collectionPresence.hasExpiringFields
+  }
+
+  async hasSystemKey(range: { readonly gte: Buffer; readonly lt: Buffer }): Promise<boolean> {
+    return (await this.#engine.systemBytes.keys({ ...range, limit: 1 }).all()).length > 0
   }
 
   /** The size of all spaces before compression. */
@@ -297,7 +309,7 @@ export class Databases {
   }
 
   async expiringHashes(): Promise<readonly number[]> {
-    if (this.dataFormat < features.fieldExpiry.format) return []
+    if (!this.hasExpiringFields) return []
     const names = databaseIndexes.map((database) => this.nameOf(database))
     const source = this.source(true)
     const estimate = ({ gte, lt }: Range): number =>

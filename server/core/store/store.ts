@@ -266,6 +266,12 @@ export interface StoredDatabases {
   /** That of the directory. `prepareFormat` raises it. */
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>
+  /** False if no collection has subkeys, and so there are no orphans. */
+  readonly hasSubkeys: boolean
+  /** False if no field of a hash has an expiry. */
+  readonly hasExpiringFields: boolean
+  /** Whether this node has a key in the range of the system space. It does not wait for the leader. */
+  hasSystemKey(range: { readonly gte: Buffer; readonly lt: Buffer }): Promise<boolean>
   /** The name of a database's key space in the library. */
   nameOf(database: number): string
   /** The stored head at a key even if it has expired, unless a compaction has dropped it. */

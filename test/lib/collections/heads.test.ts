@@ -44,7 +44,6 @@ describe.each(['in memory', 'replayed', 'flushed', 'compacted'])('heads that are
     expect(pageOf(db, { reverse: true })).toEqual(['e', 'c', 'a'])
     expect(pageOf(db, { collections: true })).toEqual(['a', 'b*', 'c', 'd*', 'e'])
     expect(pageOf(db, { collections: true, reverse: true, values: false })).toEqual(['e', 'd*', 'c', 'b*', 'a'])
-    expect(db.dataFormat).toBe(3)
     await db.close()
     // The files are intact, but these heads are not those of real collections.
     const { files, collections } = await verify(db.path)
@@ -140,17 +139,13 @@ test('scans that have passed many heads do not hide them from other scans', asyn
   expect(pageOf(db, { collections: true })).toEqual(['k1100*'])
 })
 
-test('an attached thread prepares the database, and writes heads and subkeys', async () => {
+test('an attached thread writes heads and subkeys', async () => {
   await using owner = await open(scratch())
   await using db = await open(owner.path, { attach: true })
-  expect([owner.dataFormat, db.dataFormat]).toEqual([1, 1])
   await putHead(db, 'h')
   await putSubkey(db, 'p')
-  expect([owner.dataFormat, db.dataFormat]).toEqual([3, 3])
   expect([entryOf(owner, 'h')?.isTyped, entryOf(db, 'h')?.isTyped]).toEqual([true, true])
   expect(await owner.systemBytes.has(Buffer.from('\x01p'))).toBe(true)
-  await using other = await open(owner.path, { attach: true })
-  expect(other.dataFormat).toBe(3)
 })
 
 test('reads that need the disk recognise a head', async () => {
@@ -198,7 +193,6 @@ test.each([
 test('the removals of an attached thread are no puts for a full disk', async () => {
   await using owner = await open(scratch())
   await using db = await open(owner.path, { attach: true })
-  await db.prepareFormat(3)
   const refusal = new VarveError('VARVE_DISK_FULL', 'The disk is full.')
   Object.defineProperty(Database.componentsOf(owner).health, 'refusal', { value: refusal })
   const write = (flags: number) => db.writeBatch((batch) => batch.put(1, 'h', '\x01', 0, putFlags.typed | flags), false)
@@ -247,7 +241,6 @@ describe('indexes', () => {
     const index = db.index('value', whole)
     await index.ready
     await db.batch(Array.from({ length: 300 }, (_, i) => ({ type: 'put', key: `k${i}`, value: 'v' }) as const))
-    await db.prepareFormat(3)
     const written = db.writeBatch((batch, idOf) => {
       batch.deleteRange(idOf(''), 'k', 'l')
       batch.put(1, 'k99', 'v', 0, putFlags.typed)

@@ -158,7 +158,7 @@ test('threads, readers, shared processes and tools work with the key, which the 
   const lines: string[] = []
   for (const inspect of [inspectWal, inspectManifest, inspectLevels, inspectTable])
     await inspect(path, (line) => lines.push(line), withA)
-  expect(lines.join('\n')).toMatch(/\.wal.*"format":1.*level 0: 2 tables.*keyFirst: "a"/s)
+  expect(lines.join('\n')).toMatch(/\.wal.*"format":5.*level 0: 2 tables.*keyFirst: "a"/s)
   await new VarveLevel(path, withA).close()
   expect(await VarveLevel.repair(path, withA)).toMatchObject({ ok: true })
 

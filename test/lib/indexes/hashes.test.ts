@@ -58,7 +58,7 @@ test.each<[unknown, IndexOptions, string]>([
 ])('the declaration %j, %j is refused', async (source, options, message) => {
   await using db = await openMemory(native.memoryFileSystem())
   expect(() => db.index('some', source as string, options)).toThrow(message)
-  expect([db.indexes(), db.dataFormat]).toEqual([[], 1])
+  expect(db.indexes()).toEqual([])
 })
 
 test('the refusal of msgpack does not ask for the option that was given', async () => {

@@ -3,7 +3,7 @@
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
 import { open, repair, restore } from '../../../lib/index.ts'
 import { randomOf } from '../../server/support/random.ts'
@@ -96,9 +96,7 @@ test.each(['before', 'after'])('a unique index that is declared %s its first nei
   await db.index('n', 'n', { unique: true }).ready
   await put('a', id)
   await expect(put('c', id)).rejects.toThrow(`cannot both have the key ${id}n`)
-  expect(db.dataFormat).toBe(1)
   await putAll({ b: id + 1n, c: id + 2n })
-  expect(db.dataFormat).toBe(when === 'before' ? 5 : 1)
   await db.close()
   db = await opened(path)
   await expect(put('d', id + 1n)).rejects.toMatchObject(duplicate)
@@ -192,7 +190,6 @@ test('a neighbour that is written during the build is stored once', async () => 
   await db.batch([put('a', 1n), put('z', 2n)])
   // A server's program is not held back by the build.
   Database.componentsOf(db).skipsUnbuiltIndexes = true
-  await db.prepareFormat(5)
   const index = db.index('n', 'n', { unique: true })
   await Promise.all([db.batch([put('b', id), put('c', id + 1n)]), db.del('b'), index.ready])
   expect(await index.verify()).toEqual({ ok: true, entries: 3, missing: 0, extra: 0 })
@@ -205,10 +202,7 @@ test('copies, archives and repairs keep the format of neighbours', async () => {
     await db.index('n', 'n', { unique: true, hashes: true, numeric: true }).ready
     await db.hash('a').set('n', String(id))
     await db.flushArchive()
-    expect(db.dataFormat).toBe(4)
     await db.hash('b').set('n', String(id + 1n))
-    // A write that cannot wait raises the format in the background (batch-changes.ts).
-    await expect.poll(() => db.dataFormat).toBe(5)
     await db.flushArchive()
     await db.backup(backups)
   }
@@ -223,17 +217,15 @@ test('copies, archives and repairs keep the format of neighbours', async () => {
   }
 })
 
-test('a synchronous read sees the first neighbour, and the next open states a format that it has missed', async () => {
+test('a synchronous read sees the first neighbour', async () => {
   const path = scratch()
   const db = await opened(path)
   await db.index('n', 'n', { unique: true }).ready
   await db.put('a', `{"n":${id}}`, asText)
-  vi.spyOn(Database.componentsOf(db), 'prepareFormat').mockRejectedValue(new Error('The test holds the manifest.'))
   const written = db.put('b', `{"n":${id + 1n}}`, asText)
   expect(db.getSync('b', asText)).toBe(`{"n":${id + 1n}}`)
   await written
-  expect(db.dataFormat).toBe(1)
   await db.close()
   const again = await opened(path)
-  expect([again.dataFormat, await again.index('n').count({ gte: id })]).toEqual([5, 2])
+  expect(await again.index('n').count({ gte: id })).toBe(2)
 })

@@ -12,6 +12,7 @@ import { batchesOf, formatOfEntry } from '../../../lib/member/member.ts'
 import { realEnvironment } from '../../../lib/options/options.ts'
 import { openAlone } from '../../../lib/repair/verify.ts'
 import { scratch } from '../../support/directory.ts'
+import { stateFormat } from '../support/formats.ts'
 import { keyOf, openUsers, type User, users } from '../support/users.ts'
 
 const vector = { dimensions: 2, metric: 'l2' } as const
@@ -24,10 +25,10 @@ const removeFiles = (path: string, pattern: RegExp): void => {
 }
 
 test.each([
-  [{}, 1],
-  [{ hashes: false }, 1],
-  [{ hashes: true }, 4],
-  [{ vector }, 4]
+  [{}, 5],
+  [{ hashes: true }, 5],
+  [{ vector }, 5],
+  [{ nulls: true }, 6]
 ])('the options %j need format %i, also in a backup and after a lost manifest', async (options, format) => {
   const [backups, restored] = [scratch(), scratch()]
   const first = await users(3)
@@ -46,7 +47,7 @@ test.each([
 
 test('an index that is dropped or replaced while it waits for its format is not stored', async () => {
   const first = await users(3)
-  for (const name of ['dropped', 'replaced']) first.index(name, 'born', { hashes: true })
+  for (const name of ['dropped', 'replaced']) first.index(name, 'born', { nulls: true })
   await Promise.all([first.dropIndex('dropped'), first.index('replaced', 'email').ready])
   await first.close()
   await using db = await openUsers(first.path)
@@ -60,11 +61,13 @@ test('a follower finds the format in a record, and takes no entry of a user for 
   }
   const declarations: Declaration[] = [
     { fields: 'hashes' },
-    { fields: 'a', hashes: true },
-    { fields: 'a', vector },
+    { fields: 'nulls', vector },
+    { fields: 'a', nulls: true },
     schema
   ]
-  expect([...declarations.map((one) => formatWith(one)), formatWith(schema, 1)]).toEqual([1, 4, 4, 4, 1])
+  expect([...declarations.map((one) => formatWith(one)), formatWith({ fields: 'a', nulls: true }, 1)]).toEqual([
+    5, 5, 6, 5, 5
+  ])
 })
 
 test('every open maintains a schema, which refuses no document', async () => {
@@ -91,14 +94,14 @@ test('an interrupted build starts over if an earlier release can have written me
   const { writer, spaces } = Database.componentsOf(earlier)
   await writer.batch((batch) => batch.put(spaces.default.id, keyOf(0), '{"born":-7}'), false)
   await earlier.close()
+  stateFormat(first.path, 1)
   await using db = await openUsers(first.path)
   expect(await db.index('born').verify()).toEqual({ ok: true, entries: 3000, missing: 0, extra: 0 })
   expect(await db.index('born').get(-7)).toEqual({ born: -7 })
 })
 
-test('in format 4, a build continues at its stored position', async () => {
+test('a build continues at its stored position', async () => {
   const first = await users(3000)
-  await first.prepareFormat(4)
   await new Promise((resolve) =>
     first.index('born', 'born', { onProgress: (done) => done > 1500 && resolve(first.close()) })
   )

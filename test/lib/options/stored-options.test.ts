@@ -1,5 +1,5 @@
 // The options that a database stores: an open without them, a copy and a repair keep them in force.
-import { readdirSync, readFileSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { Components } from '../../../lib/components/components.ts'
@@ -22,11 +22,6 @@ const settingsOf = (db: object) => (Reflect.get(db, 'components') as Components)
 async function session<Result>(path: string, given: OpenOptions<'utf8', 'utf8'>, use: (db: Database) => Result) {
   await using db = await open(path, given)
   return await use(db)
-}
-
-const formatOf = (path: string): string | undefined => {
-  const name = readdirSync(path).find((one) => one.startsWith('MANIFEST')) as string
-  return /"format":(\d)/.exec(readFileSync(join(path, name), 'latin1'))?.[1]
 }
 
 test('an open without options keeps the history, and historyBytes: 0 removes it', async () => {
@@ -77,19 +72,4 @@ test('a space keeps its compression, and a space that gets an unused id does not
     return ['plain', 'later'].map((name) => db.space(name).approximateSize() > (puts.length * text.length) / 2)
   })
   expect(sizes).toEqual([true, false])
-})
-
-test('a database that has returned to format 1 stays there, although a space was compressed', async () => {
-  const path = scratch()
-  await session(path, {}, async (db) => {
-    await db.space('archive', { compression: 'zstd' }).put('a', text)
-    await db.compact()
-  })
-  expect(formatOf(path)).toBe('2')
-  await session(path, { compression: 'none', largeValueBytes: 0 }, (db) => db.compact())
-  await session(path, {}, async (db) => {
-    await db.put('large', text.repeat(10))
-    await db.compact()
-  })
-  expect(formatOf(path)).toBe('1')
 })

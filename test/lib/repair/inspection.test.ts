@@ -18,7 +18,7 @@ test('wal, manifest, levels and tables as text', async () => {
   const path = await closedDatabase()
   const table = readdirSync(path).find((name) => name.endsWith('.sst')) ?? ''
   expect(await lines((write) => inspectWal(path, write))).toMatch(/^\d{6}\.wal\n {2}\S/)
-  expect(await lines((write) => inspectManifest(path, write))).toMatch(/^MANIFEST-\d{6}\n {2}\{"format":1,/)
+  expect(await lines((write) => inspectManifest(path, write))).toMatch(/^MANIFEST-\d{6}\n {2}\{"format":5,/)
   const levels = await lines((write) => inspectLevels(path, write))
   expect(levels).toContain('level 0: 1 tables')
   expect(levels).toContain(`${table}  `)

@@ -1,9 +1,8 @@
 // Concurrent calls of a process that is not the owner have the results that they have in a single process.
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { open } from '../../../lib/index.ts'
-import { Channel } from '../../../lib/sharing/processes/channel.ts'
 import { scratch } from '../../support/directory.ts'
 import { pair } from '../support/sharers.ts'
 
@@ -36,14 +35,4 @@ test.each(['shared', 'attach'])("with %s, Keyv's delete is true once for each ke
   await store.setMany(keys.map((key) => ({ key, value: '' })))
   await owner.flush()
   expect(await Promise.all([store.deleteMany(keys), store.deleteMany(keys)])).toEqual([true, false])
-})
-
-test("beside an owner of 0.3.0, Keyv's delete reports the state at its call", async () => {
-  const store = new KeyvVarve({ db: (await pair()).db })
-  const { send } = Channel.prototype
-  using _ = vi.spyOn(Channel.prototype, 'send').mockImplementation(function (this: Channel, text, bytes) {
-    send.call(this, text.replaceAll('reportsExistence', 'ignored'), bytes)
-  })
-  await store.set('a', '1')
-  expect(await Promise.all([store.set('b', ''), store.delete('a'), store.delete('c')])).toEqual([true, true, false])
 })

@@ -10,7 +10,6 @@ interface HeadOptions {
 
 export async function putHead(db: Database<unknown, unknown>, key: string, options: HeadOptions = {}): Promise<void> {
   const { value = '\x01head', expiresAt = 0, space = '' } = options
-  await db.prepareFormat(3)
   await db.writeBatch((batch, idOf) => batch.put(idOf(space), key, value, expiresAt, putFlags.typed), false)
 }
 

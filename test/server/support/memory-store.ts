@@ -43,7 +43,10 @@ export class MemoryStore implements Store {
   readonly databases = {
     directory: '',
     isEncrypted: false,
-    dataFormat: 4 as const,
+    dataFormat: 5 as const,
+    hasSubkeys: true,
+    hasSystemKey: async () => true,
+    hasExpiringFields: true,
     prepareFormat: async () => {},
     expiredHead: () => undefined,
     expiringHashes: async () => [],

@@ -119,7 +119,7 @@ test('fields that have expired are left out, and a hash of only such fields dele
     )
   expect((await contentOf(server)).keys).toEqual({ '0 some': { type: 'hash', expiresAt: -1, value: [['a', 'v']] } })
   await using db = await open(path)
-  expect([await db.has('gone'), await db.hash('some').size(), db.dataFormat]).toEqual([false, 1, 3])
+  expect([await db.has('gone'), await db.hash('some').size()]).toEqual([false, 1])
 })
 
 test('RESTORE leaves out the fields that have expired since the DUMP', async () => {

@@ -2,7 +2,7 @@
 // level 0. So a restore needs no log of its own, and becomes valid with its manifest like any other copy.
 
 import native from '#native'
-import { laterFormat } from '../../../base/data-format.ts'
+import { baseFormat, laterFormat } from '../../../base/data-format.ts'
 import { outcome } from '../../../disk/jobs.ts'
 import { flushFacts } from '../../../engine/compaction/flusher.ts'
 import { Layout } from '../../../engine/compaction/layout.ts'
@@ -128,11 +128,12 @@ class ReplayedState {
   async flush(): Promise<Version> {
     const { entries, rangeTombstones, valueBytesMax } = native.memtableStats(this.#memtable)
     if (entries + rangeTombstones === 0) return this.#version
+    this.#version = { ...this.#version, dataFormat: laterFormat(this.#version.dataFormat, baseFormat) }
     const { options } = this.#version
     const layout = new Layout(settingsWith(settingsOf(), options), true, options?.spaces)
     const output = this.#newFile()
-    const table = layout.lastingOptions()
-    const bytesMin = layout.largeValueBytes
+    const table = layout.lastingOptions(this.#version)
+    const bytesMin = layout.largeValueBytes(this.#version)
     const values = bytesMin > 0 && valueBytesMax >= bytesMin ? { bytesMin, output: this.#newFile(), table } : undefined
     const request = { memtables: [this.#memtable], output, table, values, facts: flushFacts([]) }
     const result = await outcome(native.flushJob(this.#engine, request), this.#context.chain.signal)

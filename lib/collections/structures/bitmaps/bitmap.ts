@@ -1,7 +1,6 @@
 // Bitmap: a string during one command that uses a part of it. It is plain, and then whole in memory, or paged
 // (pages.ts). The rules of Collection apply. Positions are in bytes, and all bytes after the end are zeros.
 import { noBytes } from '../../../base/empty.ts'
-import { features } from '../../../base/features.ts'
 import { type Entry, putFlags, type Steps } from '../../../base/source.ts'
 import { idBytes, idOf, isPaged, sizeOf } from '../head.ts'
 import { copy } from '../items.ts'
@@ -150,7 +149,6 @@ export class Bitmap {
     this.length = Math.max(this.length, length)
     if (plain === undefined) return
     if (inPages) {
-      yield* fetched(this.store, () => this.store.requireFormat(features.pagedBitmaps.format))
       announce(this.store, plain.length / bitmapPageBytes)
       this.id = this.store.randomBytes(idBytes)
       this.isChanged = true

@@ -171,11 +171,11 @@ export class MemberLog implements LogStorage {
     const { dataFormat } = this.#member.database
     if (dataFormat === newestFormat) return undefined
     let needed: DataFormat = dataFormat
-    // Only the record of an index needs a later format than heads do.
-    const coversHeads = dataFormat >= features.fieldExpiry.format
     for (const entry of entries) {
+      // Only the record of an index needs a later format than the first write.
       const mayHaveRecords = isOfSystem(entry)
-      if (mayHaveRecords || !coversHeads) needed = laterFormat(needed, formatOfEntry(toLogEntry(entry), mayHaveRecords))
+      if (mayHaveRecords || needed < features.neighbours.format)
+        needed = laterFormat(needed, formatOfEntry(toLogEntry(entry), mayHaveRecords))
     }
     return needed > dataFormat ? needed : undefined
   }

@@ -1,5 +1,5 @@
 // The commands of hashes, as in Redis.
-import { features, type Pair } from '../../../../lib/internal/base.ts'
+import type { Pair } from '../../../../lib/internal/base.ts'
 import { endsWithFields, ownerValue, type StoredHash, sizeOf, trailerOf } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, valueOrMissing, valueReply } from '../../../base/protocol/reply.ts'
@@ -269,7 +269,7 @@ export function removeExpired(db: Keyspace, hash: StoredHash): void {
 /** Reports a former hash at this key that has ended with its last field. Its timer exists until that is done. */
 function reportEnd(db: Keyspace, { store, key, isStored }: StoredHash): void {
   const { server } = db.caller
-  if (isStored || server.store.databases.dataFormat < features.fieldExpiry.format) return
+  if (isStored || !server.store.databases.hasExpiringFields) return
   const head = server.store.databases.expiredHead(db.workspace.beneath(db.database).space, key)
   if (head === undefined || !endsWithFields(head) || (head.expiresAt as number) > store.nowMs + (store.leadMs ?? 0))
     return

@@ -15,14 +15,15 @@
 //
 // TIMES and RDB refuse a hash in which fields expire, unless FIELDTIMES says that the client keeps their times. Its list
 // then ends with the number of its elements and a time before which none expires. Its elements are never encoded, and
-// each has its time as a third item, also in ELEMENTS with FIELDTIMES. With FORMAT the reply is only the data format.
+// each has its time as a third item, also in ELEMENTS with FIELDTIMES. With FORMAT the reply is only a number: 4 if
+// fields may expire, and otherwise 3.
 //
 // Pages are small whatever the size of the range. A client continues from the last key of the previous page. With PIN,
 // the connection keeps the snapshot of this page, and pages with PINNED read the same one. Other pages show the moment
 // at which they are read. A shard shows the slots that it owned at that moment. WITHSLOTS adds them as the last item;
 // without it or PINNED, a shard that lacks some slots refuses.
 
-import type { Pair, Steps } from '../../../../lib/internal/base.ts'
+import { features, type Pair, type Steps } from '../../../../lib/internal/base.ts'
 import {
   type AnyElement,
   collectionOf,
@@ -52,7 +53,7 @@ import { slotOf } from '../../../base/topology/slots.ts'
 import { KeptSnapshot } from '../../services/kept-snapshot.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import type { SnapshotStore } from '../../store/snapshot-collections.ts'
-import type { PageLimits } from '../../store/store.ts'
+import type { PageLimits, StoredDatabases } from '../../store/store.ts'
 import { conversionOf, trueTime } from '../../store/true-times.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { syntaxError } from '../base/arguments.ts'
@@ -82,6 +83,9 @@ interface Options extends PageLimits {
   readonly snapshot: 'taken' | 'kept' | 'own'
 }
 
+const formatOf = ({ hasExpiringFields }: StoredDatabases): number =>
+  (hasExpiringFields ? features.fieldExpiry : features.collections).format
+
 export const page: Command = {
   name: 'PAGE',
   arity: -3,
@@ -94,7 +98,7 @@ export const page: Command = {
   serve: (caller, args) => {
     const options = optionsOf(args)
     if ('kind' in options) return options
-    if (options.isFormat) return integerReply(caller.server.store.databases.dataFormat)
+    if (options.isFormat) return integerReply(formatOf(caller.server.store.databases))
     const { reverse, values, collections, snapshot } = options
     const range = { ...rangeOf(argument(args, 0), argument(args, 1)), reverse, values, collections }
     const database = options.isEncoded ? caller.database : undefined

@@ -4,7 +4,7 @@
 //   reply to SYNC = "$EOF:" mark CRLF · RDB · mark, after REPLCONF capa eof  |  "$" length CRLF · RDB
 
 import { setImmediate } from 'node:timers/promises'
-import { type DataFormat, features, keyAfter, noBytes, type Pair, type Steps } from '../../../../lib/internal/base.ts'
+import { keyAfter, noBytes, type Pair, type Steps } from '../../../../lib/internal/base.ts'
 import { collectionOf, earliestExpiryOf, fetched } from '../../../../lib/internal/collections.ts'
 import { argument, wordOf } from '../../../base/protocol/description.ts'
 import { refusalText } from '../../../base/protocol/refusals.ts'
@@ -28,7 +28,7 @@ interface FileContent {
   readonly pinned: PinnedDatabase
   readonly fields: Readonly<Record<string, string | number>>
   readonly databases: readonly number[]
-  readonly dataFormat: DataFormat
+  readonly hasExpiringFields: boolean
 }
 
 const pageLimits = { entriesMax: 256, bytesMax: chunkBytesMax } as const
@@ -73,7 +73,7 @@ async function* pagesOf({
 
 /** The version precedes the entries, so it takes a pass over the keys to find a field that expires. */
 async function versionOf(content: FileContent): Promise<number> {
-  if (content.dataFormat < features.fieldExpiry.format) return writtenVersions.redis70
+  if (!content.hasExpiringFields) return writtenVersions.redis70
   for await (const { database, page } of pagesOf(content))
     if (await content.pinned.run((store) => hasFieldExpiry(store, page), database)) return writtenVersions.redis74
   return writtenVersions.redis70
@@ -175,8 +175,8 @@ const sync: Command = {
       }
       const databases = options.isFunctionsOnly ? [] : databaseIndexes
       caller.isSyncing = true
-      const { dataFormat } = caller.server.store.databases
-      return await sendFile({ pinned, fields, databases, dataFormat }, options, caller, output)
+      const { hasExpiringFields } = caller.server.store.databases
+      return await sendFile({ pinned, fields, databases, hasExpiringFields }, options, caller, output)
     } finally {
       caller.isSyncing = false
       await pinned.close()

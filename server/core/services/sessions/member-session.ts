@@ -110,6 +110,8 @@ export async function hasReplies(store: Store): Promise<boolean> {
 }
 
 export async function deleteOldReplies(store: Store): Promise<void> {
+  // A pin needs a read barrier, which a cluster without blocking pops is spared.
+  if (!(await store.databases.hasSystemKey(allKeys))) return
   const pinned = store.pin(systemDatabase)
   try {
     for (let gte: Uint8Array = allKeys.gte; ; ) {

@@ -27,7 +27,6 @@ export class MemoryStore implements CollectionStore {
 
   spend(): void {}
   forget(): void {}
-  requireFormat(): void {}
 
   randomBytes(count: number): Uint8Array {
     return Uint8Array.from({ length: count }, () => this.random() * 256)

@@ -1,6 +1,6 @@
 // Compressed tables: they are smaller, every copy of the database can be read, and its format number keeps out versions
 // that cannot read them.
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { type Database, type OpenOptions, open, repair, restore, verify, verifyBackup } from '../../../../lib/index.ts'
@@ -35,32 +35,20 @@ const tableBytes = (path: string): number =>
     .filter((name) => name.endsWith('.sst'))
     .reduce((sum, name) => sum + statSync(join(path, name)).size, 0)
 
-/** The format in the first line of a manifest or catalogue, after the checksum. */
-const statedFormat = (bytes: Buffer): number =>
-  (JSON.parse(bytes.toString('utf8').split('\n')[0]?.slice(9) ?? '') as { format: number }).format
-
-const isManifest = (name: string): boolean => name.startsWith('MANIFEST-')
-
-const formatOf = (path: string): number =>
-  statedFormat(readFileSync(join(path, readdirSync(path).find(isManifest) ?? '')))
-
 describe('compression', () => {
-  test.each(['lz4', 'zstd'] as const)('%s shrinks tables, which need format 2', async (compression) => {
+  test.each(['lz4', 'zstd'] as const)('%s shrinks tables', async (compression) => {
     const [plain, compressed] = [scratch(), scratch()]
     const db = await open(compressed, { compression })
-    expect(formatOf(compressed)).toBe(1)
     await fill(db)
-    expect(formatOf(compressed)).toBe(2)
     await db.close()
     const other = await open(plain, format1)
     await fill(other)
-    expect(formatOf(plain)).toBe(1)
     await other.close()
     expect(tableBytes(compressed)).toBeLessThan(tableBytes(plain) / 3)
     expect(await verify(compressed)).toMatchObject({ ok: true })
   })
 
-  test('tables are read whatever the option says, and format 1 returns with the last compressed table', async () => {
+  test('tables are read whatever the option says, and compact() removes their compression', async () => {
     const path = scratch()
     const db = await open(path, { compression: 'lz4' })
     await fill(db)
@@ -69,11 +57,10 @@ describe('compression', () => {
     await expectAll(path, { readOnly: true })
     await expectAll(path, { blockCacheBytes: 0 })
     const plain = await open(path, format1)
-    expect(formatOf(path)).toBe(2)
     await plain.compact()
+    expect(plain.describe()).not.toContain('compressed')
     await plain.close()
     await expectAll(path)
-    expect(formatOf(path)).toBe(1)
   })
 
   test('checkpoints, backups and repairs have the same content', async () => {
@@ -84,9 +71,7 @@ describe('compression', () => {
     await db.backup(repository)
     await db.close()
     await expectAll(copy)
-    expect(formatOf(copy)).toBe(2)
     expect(await verifyBackup(repository)).toMatchObject({ ok: true })
-    expect(statedFormat(readFileSync(join(repository, 'backups', '000001.catalogue')))).toBe(2)
     await restore(repository, restored)
     await expectAll(restored)
     {
@@ -105,7 +90,7 @@ describe('compression', () => {
     }
     const lines: string[] = []
     await inspectManifest(path, (line) => lines.push(line))
-    expect(lines[1]).toMatch(/^ {2}\{"format":2,/)
+    expect(lines[1]).toMatch(/^ {2}\{"format":5,/)
     await inspectLevels(path, (line) => lines.push(line))
     expect(lines.join('\n')).toMatch(/\.sst .* \d+ compressed blocks/)
   })

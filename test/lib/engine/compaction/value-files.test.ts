@@ -12,11 +12,6 @@ beforeAll(useMachineTime)
 
 const tablesIn = (files: Files): string[] => [...files.keys()].filter((name) => name.endsWith('.sst'))
 
-function formatIn(files: Files): number {
-  const name = /MANIFEST-\d+/.exec(String(files.get('CURRENT')))?.[0] ?? ''
-  return Number(/"format":(\d+)/.exec(String(files.get(name)))?.[1])
-}
-
 test.each([{}, { ttl: 1000 }])('a value is large from largeValueBytes on (%j)', async (options) => {
   await using world = await ValueWorld.open()
   for (const files of [0, 1]) {
@@ -243,31 +238,8 @@ test.each([false, true])(
   }
 )
 
-describe('the format', () => {
-  test.each([
-    { file: 'value file', options: { compression: 'none' }, tablesBefore: 0 },
-    { file: 'compressed table', options: { largeValueBytes: 0 }, tablesBefore: 1 }
-  ] as const)('is 2 on the disk before the first $file is created', async ({ options, tablesBefore }) => {
-    const seen = new Set<number>()
-    for (let steps = 0, isOver = false; !isOver; steps++) {
-      await using world = await ValueWorld.open({ ...options, memtableBytes: 16 << 10 })
-      await world.run(world.db.put('key', 'v'.repeat(valueBytes)))
-      const compacting = world.db.compact().catch(() => undefined)
-      for (let i = 0; i < steps; i++) await world.machine.advance()
-      native.memoryFaults(world.machine.fs, { atCall: 1, forever: true })
-      await world.run(Promise.allSettled([world.db.close(), compacting]))
-      native.memoryFaults(world.machine.fs, null)
-      isOver = tablesIn(await filesOf(world.machine)).length > tablesBefore
-      native.memoryCrash(world.machine.fs, 0)
-      const format = formatIn(await filesOf(world.machine))
-      if (isOver) expect(format).toBe(2)
-      else seen.add(format)
-      await world.start()
-    }
-    expect([...seen]).toEqual([1, 2])
-  })
-
-  test('is 1 again after compact() without compression and value files', async () => {
+describe('the layout', () => {
+  test('has neither compression nor value files after compact() without them', async () => {
     await using world = await ValueWorld.open({ tableBytes: 32 << 10 })
     world.put(0, 40)
     await world.run(world.db.compact())
@@ -276,12 +248,10 @@ describe('the format', () => {
     await world.run(world.db.compact())
     const read = () => world.run(world.db.space('other').getEntry(keyOf(7)))
     const entry = await read()
-    for (const format of [2, 1]) {
-      await world.run(world.db.close())
-      await world.start(format1)
-      expect(formatIn(await filesOf(world.machine))).toBe(format)
-      await world.run(world.db.compact())
-    }
+    await world.run(world.db.close())
+    await world.start(format1)
+    await world.run(world.db.compact())
+    expect(world.db.describe()).not.toMatch(/compressed|values:/)
     expect(await read()).toEqual(entry)
     await world.check()
   })

@@ -51,7 +51,6 @@ export async function fieldsIn(db: Db): Promise<[string, Entry][]> {
     const [size, exists] = [await hash.size(), await db.space(hashSpace).has(key)]
     const sentence = `${key} has ${fields.length} fields and the size ${size}, and \`has\` says ${exists}.`
     check('the database equals the model', size === fields.length && exists === size > 0, sentence)
-    check('the database equals the model', db.dataFormat >= 4 || !ttls.some(Number.isFinite), 'It lacks format 4.')
     for (const [i, [name, text]] of fields.entries())
       entries.set(
         `${key} ${name}`,

@@ -17,7 +17,6 @@ useCheapHashes()
 
 async function start(options: Partial<ServerOptions> = {}) {
   const [store, clock] = [await databaseStore(), new FakeClock()]
-  await store.databases.prepareFormat(3)
   const server = await served({ store, clock, ...options })
   const until = async (isDone: () => boolean) => {
     while (!isDone()) await new Promise(setImmediate)

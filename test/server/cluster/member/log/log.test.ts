@@ -1,8 +1,7 @@
 // Tests the log of a cluster member as the storage of the Raft core: the writes of a Ready, and reads of the log.
 import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
-import { putFlags } from '../../../../../lib/base/source.ts'
-import { batchesOf, becomeMember, type Member, openMember } from '../../../../../lib/member/member.ts'
+import { batchesOf, becomeMember, emptyBody, type Member, openMember } from '../../../../../lib/member/member.ts'
 import {
   changePayloadOf,
   decodeChange,
@@ -13,7 +12,8 @@ import {
 import { MemberLog, type StoredMembership } from '../../../../../server/cluster/member/log/log.ts'
 import { emptyMembership } from '../../../../../server/cluster/raft/membership.ts'
 import type { Entry, Membership, StorageAppend } from '../../../../../server/cluster/raft/types.ts'
-import { directory, Machine, useMachineTime } from '../../../../lib/support/machine.ts'
+import { formatIn, withFormat } from '../../../../lib/support/formats.ts'
+import { directory, filesOf, Machine, machineWith, useMachineTime } from '../../../../lib/support/machine.ts'
 import { memberOptions, ship } from '../../../../lib/support/members.ts'
 import { voters } from '../../support/group.ts'
 
@@ -55,40 +55,42 @@ const keyOf = (entry: Entry): unknown => {
   return { ...rest, payload: Buffer.from(payload).toString('latin1') }
 }
 
-describe('format 3', () => {
-  const head = (index: number): Entry => {
-    const body = batchesOf((batch) => {
-      batch.put(1, 'string', 'v')
-      batch.put(1, 'head', '\x01', 0, putFlags.typed)
-    }, 1000 + index)
-    return { kind: 'normal', index, term: 1, payload: payloadOf(body) }
+describe('format 5', () => {
+  async function old(): ReturnType<typeof fresh> {
+    const first = new Machine(1)
+    await first.run(becomeMember(directory, started, memberOptions, first.environment))
+    const machine = machineWith(withFormat(await filesOf(first), 1))
+    first.release()
+    return { machine, ...(await enter(machine)) }
   }
 
-  test('is on disk before the first head is appended, and later writes keep their order', async () => {
-    const { machine, member, log } = await fresh()
-    await machine.run(log.append(write({ entries: [word(1, 1, 'a')], responses: done })))
-    expect(member.database.dataFormat).toBe(1)
-    const appends = [[word(2, 1, 'b'), head(3)], [word(4, 1, 'c')]].map((entries) =>
+  test('comes neither with the start nor with an election, but before the first write, which keeps its place', async () => {
+    const { machine, member, log } = await old()
+    const hardState = { term: 1, vote: 1, commit: 0 }
+    const elected: Entry = { kind: 'normal', index: 1, term: 1, payload: payloadOf(emptyBody) }
+    await machine.run(log.append(write({ entries: [elected], hardState, responses: done })))
+    expect(formatIn(await filesOf(machine))).toBe(1)
+    const appends = [[word(2, 1, 'b'), word(3, 1, 'c')], [word(4, 1, 'd')]].map((entries) =>
       log.append(write({ entries, responses: done }))
     )
     expect(log.lastIndex()).toBe(1)
     await machine.run(Promise.all(appends))
-    expect([log.lastIndex(), member.database.dataFormat]).toEqual([4, 3])
+    expect([log.lastIndex(), formatIn(await filesOf(machine))]).toEqual([4, 5])
     await machine.run(member.close())
-    const again = await enter(machine)
-    expect([again.log.lastIndex(), again.member.database.dataFormat]).toEqual([4, 3])
-    await machine.run(again.member.close())
     machine.release()
   })
 
-  test('comes with a snapshot, even with one that has no heads', async () => {
-    const [from, to] = [await fresh(), await fresh()]
-    await from.machine.run(from.member.database.prepareFormat(3))
-    await from.machine.run(from.log.append(write({ entries: [word(1, 1, 'a')], responses: done })))
-    await from.machine.run(from.log.apply([word(1, 1, 'a')], (_, known) => known))
+  test('comes with a snapshot, in which the member also finds the timers of hashes', async () => {
+    const [from, to] = [await fresh(), await old()]
+    const timer = batchesOf((batch) => batch.put(0, Buffer.of(3, 1), 'owner'), 1000)
+    const entries: Entry[] = [{ kind: 'normal', index: 1, term: 1, payload: payloadOf(timer) }]
+    const facts = () => [from, to].map(({ member }) => member.database.collectionPresence.hasExpiringFields)
+    await from.machine.run(from.log.append(write({ entries, responses: done })))
+    await from.machine.run(from.log.apply(entries, (_, known) => known))
+    expect(facts()).toEqual([true, false])
     await from.machine.run(from.member.flush())
-    await to.machine.run(to.member.install(ship(from.member, from.machine, to.machine)))
-    expect(to.member.database.dataFormat).toBe(3)
+    await to.machine.run(to.member.install({ ...ship(from.member, from.machine, to.machine), dataFormat: 1 }))
+    expect([to.member.database.dataFormat, ...facts()]).toEqual([5, true, true])
     for (const { machine, member } of [from, to]) {
       await machine.run(member.close())
       machine.release()

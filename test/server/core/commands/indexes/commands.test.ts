@@ -172,7 +172,7 @@ test('a server, its program and a reader have the same neighbours in a unique in
   await call('VARVE.INDEX', 'CREATE', 'n', 'UNIQUE')
   await call('MSET', 'a', textOf(0), 's', '{"n":1}')
   await using reader = await open(store.database.path, { readOnly: true, valueEncoding: 'json' })
-  expect([await reader.index('n').count(), store.database.dataFormat]).toEqual([2, 1])
+  expect(await reader.index('n').count()).toBe(2)
   await call('MULTI')
   await call('JSON.SET', 'b', '$', textOf(1))
   await call('VARVE.COUNT', 'WHERE', 'n', 'GT', '1')
