@@ -1,6 +1,7 @@
 // Source: entries in numbered spaces, at one moment, with synchronous reads. A read that would have to wait throws a
 // CacheMiss. Its caller undoes what it has done, awaits the fetch and begins again.
 
+import { assert } from './assert.ts'
 import type { KeyList } from './key-list.ts'
 
 export interface Entry {
@@ -194,7 +195,10 @@ export type Steps<Result> = Generator<CacheMiss | Promise<unknown> | undefined, 
 /** Steps that only pause between their slices, and never wait. */
 export type Pausing<Result> = Generator<undefined, Result, void>
 
-/** Takes all steps without a pause. REQUIRES: none of them waits for a CacheMiss. */
+/** Takes all steps without a pause. `runSteps` (steps.ts) is for those that may wait. REQUIRES: none needs a fetch. */
 export function atOnce<Result>(steps: Steps<Result>): Result {
-  for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done === true) return step.value
+    assert(!(step.value instanceof Promise), 'steps that are taken at once must not wait for a promise')
+  }
 }

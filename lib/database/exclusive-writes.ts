@@ -141,7 +141,7 @@ export class ExclusiveWriter {
   run<Result>(store: LocalStore, steps: Steps<Result>): Result | Promise<Result> {
     store.units = 0
     const step = steps.next()
-    return step.done === true ? step.value : (finish(store, this.#components.turn, steps, step) as Promise<Result>)
+    return step.done === true ? step.value : finish(store, this.#components.turn, steps, step)
   }
 
   /**

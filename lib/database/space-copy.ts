@@ -143,20 +143,13 @@ class SpaceCopy {
 
   /** Returns a promise only if the steps have to wait. */
   #finish<Result>(steps: Steps<Result>, store = this.#store): Result | Promise<Result> {
-    const checked = this.#checked(steps)
-    const step = checked.next()
+    const step = steps.next()
     if (step.done === true) return step.value
-    return finish(store, this.#to.components.turn, checked, step) as Promise<Result>
-  }
-
-  /** Each pause also ends the slice of the source. */
-  *#checked<Result>(steps: Steps<Result>): Steps<Result> {
-    for (let step = steps.next(); ; step = steps.next()) {
-      if (step.done === true) return step.value
-      yield step.value
+    return finish(store, this.#to.components.turn, steps, step, () => {
       this.#check()
+      // Each pause also ends the slice of the source.
       this.#store.units = 0
-    }
+    })
   }
 
   #check(): void {

@@ -1,8 +1,11 @@
 // The two ways to run an operation (operations.ts). `runAtOnce` is synchronous, and gives up if the operation needs the
 // disk or too much time. `runInSlices` waits for the disk, and lets the event loop continue. A slice is the work
 // between two yields of the operation's generator.
+
+import { assert } from '../../base/assert.ts'
 import { checkHeap } from '../../base/heap.ts'
 import { CacheMiss, type Steps } from '../../base/source.ts'
+import { runSteps, type StepResult } from '../../base/steps.ts'
 import type { Turn } from '../../engine/read/turn.ts'
 import { isSteps } from './operations.ts'
 import type { LocalStore } from './store.ts'
@@ -26,6 +29,7 @@ export function runAtOnce(store: LocalStore, begin: () => unknown, slicesMax: nu
     if (!isSteps(steps)) return steps
     for (let slices = 1, step = steps.next(); ; step = steps.next()) {
       if (step.done === true) return step.value
+      assert(!(step.value instanceof Promise), 'an operation on a collection may wait only for a CacheMiss')
       // A workspace also uses a CacheMiss to pause while it sorts many keys. With `mayBlock` there is no other cause,
       // so the operation can continue.
       if (step.value instanceof CacheMiss && !mayBlock) throw step.value
@@ -56,19 +60,18 @@ export async function runInSlices(store: LocalStore, turn: Turn, begin: () => un
   }
 }
 
-/** Runs the steps to their end. `latest` is the result of the last step that was taken. */
-export async function finish(
+/** `runSteps` for the steps of a store. */
+export function finish<Result>(
   store: LocalStore,
   turn: Turn,
-  steps: Steps<unknown>,
-  latest: ReturnType<Steps<unknown>['next']> = steps.next()
-): Promise<unknown> {
-  for (let step = latest; ; step = steps.next()) {
-    if (step.done === true) return step.value
-    if (step.value instanceof CacheMiss) await step.value.fetch()
+  steps: Steps<Result>,
+  latest?: StepResult<Result>,
+  onResume?: () => void
+): Promise<Result> {
+  const resume = (): void => {
     checkHeap('call', store.workspace.heapBytes)
     store.units = 0
-    const pause = turn.spend(sliceWeight)
-    if (pause !== undefined) await pause
+    onResume?.()
   }
+  return runSteps(steps, () => turn.spend(sliceWeight), resume, latest)
 }

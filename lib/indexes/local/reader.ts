@@ -6,6 +6,7 @@ import { invalid, VarveError } from '../../base/errors.ts'
 import { encodedKeyHash } from '../../base/hash.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { CacheMiss, type Entry, type LogMark, type Source, type Steps, type WrittenKeys } from '../../base/source.ts'
+import { runSteps } from '../../base/steps.ts'
 import { type Encodings, valueEncodingOf } from '../../bytes/encodings.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { RangeCheck } from '../../engine/write/checks.ts'
@@ -173,12 +174,12 @@ export class LocalReader implements QueryReader {
   }
 
   /** Takes all steps, and waits for what they yield. */
-  async run<Result>(steps: Steps<Result>): Promise<Result> {
-    for (let step = steps.next(); ; step = steps.next()) {
-      if (step.done === true) return step.value
-      await (step.value instanceof CacheMiss ? step.value.fetch() : (step.value ?? this.store.context.turn.spend(0)))
-      this.check()
-    }
+  run<Result>(steps: Steps<Result>): Promise<Result> {
+    return runSteps(
+      steps,
+      () => this.store.context.turn.spend(0),
+      () => this.check()
+    )
   }
 
   check(): void {

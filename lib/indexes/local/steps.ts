@@ -5,6 +5,7 @@ import { sleep } from '../../base/clock.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { SliceCounter, type WorkCounter } from '../../base/slices.ts'
 import { CacheMiss, type Steps } from '../../base/source.ts'
+import { runSteps } from '../../base/steps.ts'
 import { timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import type { TableLoad } from '../../engine/load/table-load.ts'
@@ -136,13 +137,14 @@ export async function readInSlices<Result>(
 ): Promise<Result> {
   await store.context.writer.drain()
   const counter = new TimedCounter()
-  for (const steps = read(store.sourceOf(space, false, snapshot), counter); ; counter.renew()) {
+  const steps = read(store.sourceOf(space, false, snapshot), counter)
+  const beginSlice = (): void => {
+    counter.renew()
     store.context.checkNotClosed()
     check?.()
-    const { done, value } = steps.next()
-    if (done === true) return value
-    await (value instanceof CacheMiss ? value.fetch() : store.context.turn.spend(stepWeight))
   }
+  beginSlice()
+  return runSteps(steps, () => store.context.turn.spend(stepWeight), beginSlice)
 }
 
 /** Reports the failure of background work, unless it was only cancelled. */

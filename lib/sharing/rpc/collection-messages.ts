@@ -2,6 +2,7 @@
 import { noBytes } from '../../base/empty.ts'
 import { textOf } from '../../base/key-text.ts'
 import { atOnce, type Pausing } from '../../base/source.ts'
+import { runSteps } from '../../base/steps.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import { msgpackCounterCodec } from '../../bytes/encodings.ts'
@@ -60,13 +61,8 @@ function* operandsOf(payload: Uint8Array): Pausing<Operands> {
   return { space, keys: keys as [Buffer], items }
 }
 
-export async function operandsInSlices(payload: Uint8Array, turn: Turn): Promise<Operands> {
-  for (let steps = operandsOf(payload), step = steps.next(); ; step = steps.next()) {
-    if (step.done === true) return step.value
-    const pause = turn.spend(1)
-    if (pause !== undefined) await pause
-  }
-}
+export const operandsInSlices = (payload: Uint8Array, turn: Turn): Promise<Operands> =>
+  runSteps(operandsOf(payload), () => turn.spend(1))
 
 export const operandsAtOnce = (payload: Uint8Array): Operands => atOnce(operandsOf(payload))
 

@@ -2,7 +2,7 @@
 // reads go on. A long request runs in this way (execute/sliced-execution.ts). So does the server's own write of documents,
 // as in an eviction or a move of slots, if its index entries are too many for a plain decision (`Indexes.runBriefly`).
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, SliceCounter, type Source } from '../../../lib/internal/base.ts'
+import { CacheMiss, noop, runSteps, SliceCounter, type Source } from '../../../lib/internal/base.ts'
 import { Workspace } from '../../../lib/internal/workspace.ts'
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import type { DocumentWrites } from './indexes/types.ts'
@@ -63,14 +63,17 @@ async function runOn<Result>(
     const workspace = new Workspace(source)
     const counter = new SliceCounter()
     const steps = indexes.withUpdate(workspace, writes, counter)
+    let restoreMark = noop
+    const pause = (): Promise<void> => {
+      restoreMark = databases.crashGuard.keep()
+      return setImmediate()
+    }
+    const resume = (): void => {
+      restoreMark()
+      counter.renew()
+    }
     try {
-      for (let step = steps.next(); ; step = steps.next()) {
-        if (step.done === true) return { workspace, result: step.value }
-        const resume = databases.crashGuard.keep()
-        await Promise.all([step.value instanceof CacheMiss ? step.value.fetch() : step.value, setImmediate()])
-        resume()
-        counter.renew()
-      }
+      return { workspace, result: await runSteps(steps, pause, resume) }
     } catch (error) {
       if (!(error instanceof CacheMiss)) throw error
       await Promise.all([error.fetch(), setImmediate()])

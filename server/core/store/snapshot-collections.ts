@@ -1,6 +1,6 @@
 // Reads collections from a snapshot, outside of a command's execution: for MIGRATE and for exports.
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, type Entry, SliceCounter, type Source, type Steps } from '../../../lib/internal/base.ts'
+import { type Entry, runSteps, SliceCounter, type Source, type Steps } from '../../../lib/internal/base.ts'
 import { type CollectionStore, defaultThresholds } from '../../../lib/internal/collections.ts'
 import { systemDatabase } from './store.ts'
 import { WholeStrings } from './whole-strings.ts'
@@ -52,9 +52,4 @@ export function collectionsIn(source: Source, database: number): SnapshotStore {
 }
 
 /** Runs the steps, and lets the event loop continue between their slices. */
-export async function inTurns<Result>(steps: Steps<Result>): Promise<Result> {
-  for (let step = steps.next(); ; step = steps.next()) {
-    if (step.done === true) return step.value
-    await (step.value instanceof CacheMiss ? step.value.fetch() : (step.value ?? setImmediate()))
-  }
-}
+export const inTurns = <Result>(steps: Steps<Result>): Promise<Result> => runSteps(steps, setImmediate)

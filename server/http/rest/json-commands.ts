@@ -4,7 +4,7 @@
 //   ["SET", "a", 1]        [["SET", "a", 1], ["GET", "a"]]
 import { isUtf8 } from 'node:buffer'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { type Pausing, SliceCounter } from '../../../lib/internal/base.ts'
+import { type Pausing, runSteps, SliceCounter } from '../../../lib/internal/base.ts'
 import { HttpError } from '../answer.ts'
 import type { Share } from './budget.ts'
 import { commandsMax, pieceBytes, unitsOfItem, wordsMax } from './limits.ts'
@@ -23,12 +23,10 @@ const surrogatePair = /^\\ud[89ab]..\\ud[c-f]/i
 /** The words are views of `body`, which is overwritten. */
 export async function parseCommands(body: Buffer, isList: boolean, share: Share): Promise<GivenWords[]> {
   if (!isUtf8(body)) throw new HttpError(400, 'The body must be JSON in UTF-8.')
-  const steps = new Parser(body, isList, share).commands()
-  for (let step = steps.next(); ; step = steps.next()) {
-    if (step.done === true) return step.value
+  return runSteps(new Parser(body, isList, share).commands(), async () => {
     await share.room()
     await nextTurn()
-  }
+  })
 }
 
 class Parser {

@@ -1,11 +1,10 @@
 // For commands that have `serve`, and do something for each of any number of arguments. No execution counts their work
 // or holds their replies.
 import { setImmediate } from 'node:timers/promises'
-import type { Pausing } from '../../../../lib/internal/base.ts'
+import { type Pausing, runSteps, type Steps } from '../../../../lib/internal/base.ts'
 import { HeldItems } from '../../../base/protocol/held-items.ts'
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
 import { requestSetting } from '../../../base/protocol/request.ts'
-import { inTurns } from '../../store/snapshot-collections.ts'
 import type { Caller } from './caller.ts'
 
 export type { Pausing }
@@ -14,9 +13,9 @@ export const argumentsInSlice = 512
 const tooLarge = errorReply(`the reply is too large; divide the request, or raise ${requestSetting}`, 'TOO_LARGE')
 
 /** Lets other clients be served at each pause. Without one, the reply comes at once. */
-export function withPauses(steps: Pausing<Reply | Promise<Reply>>): Reply | Promise<Reply> {
+export function withPauses(steps: Steps<Reply | Promise<Reply>>): Reply | Promise<Reply> {
   const first = steps.next()
-  return first.done === true ? first.value : setImmediate().then(async () => inTurns(steps))
+  return first.done === true ? first.value : (runSteps(steps, setImmediate, undefined, first) as Promise<Reply>)
 }
 
 /** Visits the arguments until a visit returns false. Returns whether none did. */

@@ -14,12 +14,12 @@ import { requestSetting } from '../../../base/protocol/request.ts'
 import { hasRole } from '../../auth/command-rules.ts'
 import { firstOverlapping, prefixesPerSlice, withPrefixes } from '../../services/tracking/prefixes.ts'
 import { Tracker, type TrackingOptions } from '../../services/tracking/tracker.ts'
-import { inTurns } from '../../store/snapshot-collections.ts'
 import { keyBytesMax } from '../../store/store.ts'
 import { notANumber, syntaxError } from '../base/arguments.ts'
 import type { Caller } from '../base/caller.ts'
 import { type Command, outsideTransactions } from '../base/command.ts'
 import type { Steps } from '../base/keyspace.ts'
+import { withPauses } from '../base/many-arguments.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 const tooManyPrefixes = 'the connection tracks too many prefixes; raise limits.tracking_prefixes'
@@ -158,12 +158,6 @@ function* setTracking(caller: Caller, args: Arguments): Steps<Reply> {
   return ok
 }
 
-/** A request that needs only one slice is answered within the call. */
-function replyOf(steps: Steps<Reply>): Reply | Promise<Reply> {
-  const first = steps.next()
-  return first.done === true ? first.value : inTurns(steps)
-}
-
 function cachingReply({ tracking }: Caller, args: Arguments): Reply {
   if (tracking === undefined) {
     return errorReply(
@@ -212,7 +206,7 @@ export const trackingCommands: readonly Command[] = [
     flags: ['no_multi'],
     usage: '(ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]',
     summary: 'Reports changes of the keys that this connection has read.',
-    serve: (caller, args) => outsideTransactions(caller) ?? replyOf(setTracking(caller, args))
+    serve: (caller, args) => outsideTransactions(caller) ?? withPauses(setTracking(caller, args))
   },
   {
     ...common,
