@@ -42,9 +42,9 @@ import { type FlushedState, withoutMembership } from '../engine/tree/version.ts'
 import { Applier } from '../engine/write/applier.ts'
 import { Checker } from '../engine/write/checks.ts'
 import { Decisions } from '../engine/write/decisions.ts'
+import { ReadOrder } from '../engine/write/read-order.ts'
 import type { Spaces, SpacesContext } from '../engine/write/spaces/spaces.ts'
 import type { Transactions, TransactionsContext } from '../engine/write/transactions/transactions.ts'
-import { WriteOrder } from '../engine/write/write-order.ts'
 import type { Writer, WriterContext } from '../engine/write/writer.ts'
 import type { Evictor } from '../eviction/evictor.ts'
 import { Evictors } from '../eviction/evictors.ts'
@@ -88,7 +88,7 @@ export class Components {
   readonly anchorStore: AnchorStore | undefined
   readonly restClock: RestClock
   readonly entries: EntryReader
-  readonly order: WriteOrder
+  readonly order: ReadOrder
   readonly decisions: Decisions
   readonly conditional: ConditionalWrites
   readonly transactions: Transactions
@@ -194,7 +194,7 @@ export class Components {
     this.entries = new EntryReader(this.engine)
     this.spaces = factories.spaces(this.#spacesContext())
     const { engine, writer, spaces, entries, time, turn } = this
-    this.order = new WriteOrder(spaces.blocked, writer, () => this.checkOpen())
+    this.order = new ReadOrder(spaces.blocked, writer, () => this.checkOpen())
     this.decisions = new Decisions(writer, spaces.blocked, new Checker(engine, entries, time))
     this.conditional = factories.conditional({ writer, spaces, decisions: this.decisions, entries, time, turn })
     this.transactions = factories.transactions(this.#transactionsContext())

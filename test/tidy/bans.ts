@@ -76,7 +76,7 @@ export const bans: readonly Ban[] = [
     pattern: /\bblocked\??\.(beforeRead|force|forceIn)\(|\bwriter\.inOrder\(/g,
     files: /^lib\//,
     except: /^lib\/engine\/write\//,
-    instead: 'WriteOrder of lib/engine/write/write-order.ts',
+    instead: 'ReadOrder of lib/engine/write/read-order.ts',
     look: 'code'
   },
   {
@@ -85,7 +85,7 @@ export const bans: readonly Ban[] = [
     files: /^lib\/database\//,
     // These drain it for an estimate, or for calls that have their place in the order already.
     except: /^lib\/database\/(range-reads|limited-clear|served-indexes)\.ts$/,
-    instead: 'WriteOrder of lib/engine/write/write-order.ts',
+    instead: 'ReadOrder of lib/engine/write/read-order.ts',
     look: 'code'
   },
   {

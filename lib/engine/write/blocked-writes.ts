@@ -16,7 +16,7 @@
 //
 // Before all of this, a transaction may hold a call (transactions/write-gate.ts). Its gate is private to this class, so a batch
 // enters by `write`, and a read-modify-write by `inOrder`. A call that orders itself among the blocked writes uses `beforeWrite` or
-// `afterHeldWrites`, which ask only the gate. The Writer and its queue come after that. The reads of spaces enter by write-order.ts.
+// `afterHeldWrites`, which ask only the gate. The Writer and its queue come after that. The reads of spaces enter by read-order.ts.
 
 import { noop } from '../../base/empty.ts'
 import { wouldBlock } from '../../base/errors.ts'

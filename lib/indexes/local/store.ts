@@ -20,18 +20,18 @@ import type { Pins } from '../../engine/read/pins.ts'
 import { diskNeeded, missing, Reader, tiers } from '../../engine/read/reader.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { Turn } from '../../engine/read/turn.ts'
+import type { ReadOrder } from '../../engine/write/read-order.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { SweepPace } from '../../engine/write/sweep-pace.ts'
 import { type SourceContext, StoredSource } from '../../engine/write/workspace/stored-source.ts'
-import type { WriteOrder } from '../../engine/write/write-order.ts'
 import type { IndexSource } from '../model/document.ts'
 import { beyond, type Span } from '../model/spans.ts'
 import type { OwnerLog } from './owner-writes.ts'
 
 export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings'> {
   readonly turn: Turn
-  readonly order: WriteOrder
+  readonly order: ReadOrder
   readonly pins: Pins
   readonly crashGuard: CrashGuard
   /** The running background work, for which closing waits. */

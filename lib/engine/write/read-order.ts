@@ -1,4 +1,4 @@
-// WriteOrder: the entrance of a read, a flush or a copy to the order of the writes. An earlier write may still wait in one of
+// ReadOrder: lets a read, a flush or a copy follow the writes that were called before it. Such a write may still wait in one of
 // three queues, which it passes in this order:
 //
 // 1. at the gate of a transaction that *holds* it (transactions/write-gate.ts);
@@ -18,7 +18,7 @@ import type { Target } from './claims.ts'
 import { checkNotDropped, type KnownSpace } from './spaces/spaces.ts'
 import type { Writer } from './writer.ts'
 
-export class WriteOrder {
+export class ReadOrder {
   readonly #blocked: BlockedWrites
   readonly #writer: Writer
   readonly #checkOpen: () => void
