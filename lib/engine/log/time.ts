@@ -42,6 +42,8 @@ export class Time {
   #dateMs = 0
   #readAtMs = 0
   #trustedUntilMs = 0
+  /** The least time of reads during `preview`, and otherwise 0. */
+  #previewMs = 0
   /** Set while the time is ahead of the clock. */
   #anchor: TimeAnchor | undefined
   /** The time for ages and timers. In a member it follows the local clock, which `now` does not. */
@@ -72,14 +74,14 @@ export class Time {
     return this.#anchor !== undefined && this.#storedMs > this.#dateMs ? this.#lastReading() : undefined
   }
 
-  /** Runs a synchronous read as if the time had reached `timeMs`. REQUIRES: the role is 'member'. */
+  /** Runs a synchronous read as if the time had reached `timeMs`. The time itself does not move by that. */
   preview<Result>(timeMs: number, read: () => Result): Result {
-    const lastMs = this.#lastMs
-    this.reach(timeMs)
+    const earlierMs = this.#previewMs
+    this.#previewMs = Math.max(earlierMs, timeMs)
     try {
       return read()
     } finally {
-      this.#lastMs = lastMs
+      this.#previewMs = earlierMs
     }
   }
 
@@ -117,10 +119,11 @@ export class Time {
 
   /** Whole milliseconds since 1970. */
   readonly now = (): number => {
-    if (this.#role === 'member') return this.#lastMs
-    const dateMs = Math.floor(this.#clock())
-    if (dateMs !== this.#dateMs && Number.isFinite(dateMs)) this.#advanceTo(dateMs)
-    return this.#lastMs
+    if (this.#role !== 'member') {
+      const dateMs = Math.floor(this.#clock())
+      if (dateMs !== this.#dateMs && Number.isFinite(dateMs)) this.#advanceTo(dateMs)
+    }
+    return this.#previewMs > this.#lastMs ? this.#previewMs : this.#lastMs
   }
 
   #advanceTo(dateMs: number): void {
