@@ -271,13 +271,14 @@ export class Driver {
     if (reads.length > 0) this.#events.onReads(reads)
   }
 
-  /** Writes become durable in the order of the calls. */
+  /** Writes become durable in the order of the calls. One without responses ends earlier, because it needs no sync. */
   #append(append: StorageAppend): void {
     if (append.snapshot !== undefined) this.#restoredIndex = append.snapshot.index
-    this.#writing.push(this.#ticks)
+    const tick = this.#ticks
+    this.#writing.push(tick)
     const isVote = this.#voting.writing(append)
     this.#after(this.#log.append(append), () => {
-      this.#writing.shift()
+      this.#writing.splice(this.#writing.indexOf(tick), 1)
       if (isVote) this.#voting.written()
       this.#deliver(append)
       if (append.snapshot !== undefined) this.#events.onInstalled(append.snapshot.index)
