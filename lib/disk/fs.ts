@@ -2,6 +2,7 @@
 
 import { constants } from 'node:os'
 import native from '#native'
+import { FailedAssertion } from '../base/assert.ts'
 import { nativeCode, toVarveError, VarveError } from '../base/errors.ts'
 import { checkPermission } from '../base/permissions.ts'
 import { refuseUrl } from '../base/urls.ts'
@@ -221,10 +222,10 @@ lasting.delete(undefined) // Windows does not define ESTALE.
 
 /**
  * Whether an operation failed for a permanent reason: the directory or a file was removed, the directory belongs to
- * another process, or it is not writable.
+ * another process, it is not writable, or an assertion has failed.
  */
 export function isPermanent(error: unknown): boolean {
-  if (error instanceof VarveError && error.code === 'VARVE_LOCKED') return true
+  if (error instanceof FailedAssertion || (error instanceof VarveError && error.code === 'VARVE_LOCKED')) return true
   if (nativeCode(error) === 'NOT_FOUND') return true
   return lasting.has(errnoOf(error))
 }
