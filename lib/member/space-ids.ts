@@ -1,5 +1,7 @@
 // SpaceIds: lets the leader of a cluster create named spaces. Each entry that writes into a new space also stores its
 // name, until one of these entries is applied. engine/write/spaces/spaces.ts specifies the records.
+
+import { assert } from '../base/assert.ts'
 import type { Batch } from '../bytes/batch.ts'
 import type { Database } from '../database/database.ts'
 import {
@@ -25,11 +27,9 @@ export class SpaceIds {
     return this.#proposed.has(name)
   }
 
-  /**
-   * Adds the name of a space to the batch, and returns its id. REQUIRES: all entries of earlier leaders are applied,
-   * and the applied state has no such space.
-   */
+  /** Adds the name of a space to the batch, and returns its id. REQUIRES: all entries of earlier leaders are applied. */
   create(name: string, batch: Batch): number {
+    assert(this.#database.space(name).storedId === undefined, 'a stored space gets no second id')
     const id = this.#propose(name)
     putName(batch, name, id, this.#nextId())
     return id

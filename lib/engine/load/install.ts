@@ -9,6 +9,7 @@
 // the attempt is repeated. During the edit, such a read blocks until the manifest is synced.
 
 import native from '#native'
+import { assert } from '../../base/assert.ts'
 import { noop } from '../../base/empty.ts'
 import { limits, type Settings } from '../../options/options.ts'
 import { LeveledPicker } from '../compaction/leveled.ts'
@@ -151,6 +152,7 @@ async function attemptInstall(
     const visible = native.visibleSequence(engine)
     await flush(context)
     const { index, term, timeMs, sequence } = log.state()
+    assert(tree.busy.size === tree.aside.size, 'no compaction runs while loaded tables are placed')
     const edit = placementOf(tree.version, tables.files)
     if (edit === undefined || sequence >= tables.sequenceFirst) return
     const flushed = { index: index + indexesAhead, term: Math.max(1, term), timeMs, sequence: tables.sequenceLast }
@@ -192,7 +194,7 @@ const meetsLevel0 = ({ levels }: Version, files: readonly TableFile[]): boolean 
  * Returns the edit that adds the files. Each table goes to the deepest level at which all older entries of its keys
  * stay below it. If a file overlaps level 0, the tables of that level first move down by the same rule. Returns
  * undefined if level 0 would get so many tables that writers are slowed down.
- * REQUIRES: the files are disjoint, and no compaction is running.
+ * REQUIRES: the files are disjoint.
  */
 function placementOf(version: Version, files: readonly TableFile[]): VersionEdit | undefined {
   const levels = keyLevelsOf(version).map((tables) => [...tables])

@@ -9,6 +9,7 @@
 // 4. A call that fails with VARVE_IO_ERROR could not open or read a file, and may be repeated.
 
 import native from '#native'
+import { assert } from '../../base/assert.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { timers } from '../../base/timers.ts'
 import { frameEndBytes, frameStartBytes } from '../../bytes/frame.ts'
@@ -117,8 +118,9 @@ export class EntryLog {
     }
   }
 
-  /** The bytes that `entriesOf` turns into the result of `read`. REQUIRES: the log has the entry `first`. */
+  /** The bytes that `entriesOf` turns into the result of `read`. */
   readRecords(first: number, bytesMax: number): Buffer {
+    assert(first >= this.firstIndex && first <= this.#lastIndex, 'a read of the log begins at one of its entries')
     const bytes = Math.floor(Math.max(0, Math.min(bytesMax, readBytesMax)))
     return callNative(() => native.readRecords(this.#options.engine, first, bytes))
   }

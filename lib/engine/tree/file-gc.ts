@@ -2,6 +2,7 @@
 // durable by then.
 
 import native from '#native'
+import { assert } from '../../base/assert.ts'
 import { join, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { Removals } from '../../disk/removals.ts'
@@ -44,12 +45,17 @@ export class FileGc {
       if (table === undefined) return
       obsolete.delete(number)
       native.release(table.handle)
-      yield* this.remove(number)
+      yield* this.#remove(number)
     }
   }
 
   /** Removes the file of a table that nothing uses. After a permanent error, that is left to the next open. */
   *remove(number: number): Task<void> {
+    assert(!this.#tree.isOpen(number), 'the file of an open table is not removed')
+    yield* this.#remove(number)
+  }
+
+  *#remove(number: number): Task<void> {
     yield* ignoringError(this.#removals.remove(join(this.#directory, tableName(number))))
   }
 

@@ -1,6 +1,7 @@
 // Totals: sums and maxima over the files of one level. They are kept with the level's array, which must never change.
 // An edit derives those of its new arrays from the difference, so it need not visit the other files.
 
+import { assert } from '../../base/assert.ts'
 import type { Pausing } from '../../base/source.ts'
 
 /** The fields of a `TableFile` (version.ts) that count. */
@@ -80,13 +81,14 @@ export function totalsOf(files: readonly Counted[] = []): Readonly<Totals> {
 /** This many changed files take about a millisecond. */
 export const filesPerStep = 1024
 
-/** REQUIRES: `after` is `before` without `removed` and with `added`. */
+/** Notes the totals of `after`, which is `before` without `removed` and with `added`. */
 export function* deriveTotals(
   before: readonly Counted[],
   after: readonly Counted[],
   removed: readonly Counted[],
   added: readonly Counted[]
 ): Pausing<void> {
+  assert(after.length === before.length - removed.length + added.length, 'a level changes only by its edit')
   const earlier = known.get(before)
   if (earlier === undefined) return
   const totals = { ...earlier }

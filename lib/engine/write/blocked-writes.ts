@@ -18,6 +18,7 @@
 // enters by `write`, and a read-modify-write by `inOrder`. A call that orders itself among the blocked writes uses `beforeWrite` or
 // `afterHeldWrites`, which ask only the gate. The Writer and its queue come after that. The reads of spaces enter by read-order.ts.
 
+import { assert } from '../../base/assert.ts'
 import { noop } from '../../base/empty.ts'
 import { wouldBlock } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
@@ -69,8 +70,9 @@ export class BlockedWrites {
     this.#guards.set(ended, space)
   }
 
-  /** Ends all guards. REQUIRES: no write waits for them. */
+  /** Ends all guards. */
   unguard(): void {
+    assert(this.#guards.size === 0 || this.#last === undefined, 'guards are removed only while no write is blocked')
     this.#guards.clear()
   }
 
@@ -125,9 +127,11 @@ export class BlockedWrites {
     return last === this.#last && this.#sliced?.isJoinable === true
   }
 
-  /** Lets reads and writes of the keys wait for the work of the last `runSliced`. REQUIRES: it is joinable. */
+  /** Lets reads and writes of the keys wait for the work of the last `runSliced`. */
   claim({ space, keys }: Target): void {
-    const blocked = this.#claim(this.#sliced?.claims as Claims, space, keys?.map(textOfKey) ?? [])
+    const sliced = this.#sliced
+    assert(sliced !== undefined && this.isJoinable(sliced.last), 'keys are claimed only for work that is joinable')
+    const blocked = this.#claim(sliced.claims, space, keys?.map(textOfKey) ?? [])
     if (keys === undefined) blocked.range = blocked.last
   }
 

@@ -10,6 +10,7 @@
 // For example, a program calls `batch` with 10 MB, then `get('a')`, then `put('a', 2)`. A thread writes the batch, while
 // the other two calls wait here. The get sees the batch, but not the later put.
 
+import { assert } from '../../base/assert.ts'
 import type { Turn } from '../read/turn.ts'
 
 export interface QueuedRecord {
@@ -125,9 +126,10 @@ export class WriteQueue {
 
   /**
    * Makes `whenFree` wait until `work` has ended. A cluster member uses it while it applies a long entry in slices
-   * (applier.ts). REQUIRES: the queue is empty, as it always is in a member.
+   * (applier.ts).
    */
   async occupy(work: () => Promise<void>): Promise<void> {
+    assert(this.isFree, 'the memtable is filled by one writer at a time')
     this.#isOccupied = true
     try {
       await work()

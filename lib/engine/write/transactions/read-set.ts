@@ -1,6 +1,7 @@
 // ReadSet: records the keys and ranges that a transaction has read, so that the commit can check that their entries
 // have not changed.
 
+import { assert } from '../../../base/assert.ts'
 import { VarveError } from '../../../base/errors.ts'
 import type { Check, KeyCheck, RangeCheck } from '../checks.ts'
 import type { Blockable } from '../claims.ts'
@@ -63,10 +64,12 @@ export class ReadSet {
     return Math.max(0, this.entriesMax - this.#uncounted)
   }
 
-  /** `noteKey` for an entry that a query has read but does not return. REQUIRES: the key is new. */
+  /** `noteKey` for an entry that a query has read but does not return. */
   noteUncounted(space: number, text: string, key: Uint8Array, sequence: number | undefined, isExpiring: boolean): void {
+    const name = `${space}:${text}`
+    assert(!this.#keys.has(name), 'a key enters the read set once')
     this.#uncounted++
-    this.#add(`${space}:${text}`, space, key, sequence, isExpiring)
+    this.#add(name, space, key, sequence, isExpiring)
   }
 
   #add(name: string, space: number, key: Uint8Array, sequence: number | undefined, isExpiring: boolean): void {

@@ -1,7 +1,10 @@
 // EntryRun: consecutive puts and deletes of index entries, as one object. Like a MemberRun, it holds them as the
 // operations of a batch (batch.ts), outside of the heap. Unlike members, they lie in several spaces and may expire.
+
+import { assert } from '../../../base/assert.ts'
 import { copyAll } from '../../../base/copy.ts'
 import { tableHash } from '../../../base/hash.ts'
+import { keyBytesMax } from '../../../base/keys.ts'
 import {
   type EncodedOperations,
   kindPut,
@@ -47,6 +50,7 @@ export class EntryRun implements EncodedOperations {
   #buffer = Buffer.allocUnsafeSlow(firstBytes)
   #slots = new Int32Array(fields * firstSlots)
   #hasExpiry = false
+  #sharesSlots = false
   /** The position after the varint that was read last. */
   #at = 0
 
@@ -58,8 +62,10 @@ export class EntryRun implements EncodedOperations {
     return partOf(this.#buffer, 0, this.bytes)
   }
 
-  /** Returns false, without an effect, if the write does not fit. REQUIRES: its key is not too long for a batch. */
+  /** Returns false, without an effect, if the write does not fit. */
   add({ space, key, value, expiresAt }: EntryWrite, isGrowing: boolean): boolean {
+    assert(key.length <= keyBytesMax, 'the key of an index entry fits into a batch')
+    assert(!this.#sharesSlots, 'nothing is added to a run after its expiries were shifted')
     const endMax = this.bytes + headerBytesMax + key.length + (value?.length ?? 0)
     if (endMax > runMax.bytes || this.count === runMax.count) return false
     if (2 * fields * this.count === this.#slots.length) this.#slots = grownSlots(this.#slots)
@@ -103,12 +109,13 @@ export class EntryRun implements EncodedOperations {
     return { space, key, value: partOf(this.#buffer, this.#at, next), expiresAt, next }
   }
 
-  /** Returns a run whose entries expire this much later. REQUIRES: nothing is added to either run afterwards. */
+  /** Returns a run whose entries expire this much later. */
   shifted(byMs: number): EntryRun {
     if (!this.#hasExpiry) return this
     const { count, growingPuts, bytes, spaces } = this
     const run = Object.assign(new EntryRun(this.#spaceOffset), { count, growingPuts, bytes, spaces })
     run.#slots = this.#slots
+    run.#sharesSlots = this.#sharesSlots = true
     run.#buffer = Buffer.allocUnsafeSlow(bytes)
     run.#buffer.set(this.encoded)
     for (let at = 0; at < bytes; ) {

@@ -10,6 +10,7 @@
 // For example, the source has a = 1. After `put(a, 2)`, a savepoint and `del(a)`, the workspace has no a. After a rollback
 // to that savepoint it has a = 2. The source has a = 1 throughout.
 
+import { assert } from '../../../base/assert.ts'
 import { noBytes } from '../../../base/empty.ts'
 import { heapCosts } from '../../../base/heap.ts'
 import type { KeyList } from '../../../base/key-list.ts'
@@ -440,10 +441,11 @@ export class Workspace implements Source {
   }
 
   /**
-   * Takes over all that another workspace has done. REQUIRES: its source showed what this workspace shows, and this one
-   * has no swap. `spaceOf` translates the numbers of its spaces.
+   * Takes over all that another workspace has done. REQUIRES: its source showed what this workspace shows. `spaceOf`
+   * translates the numbers of its spaces.
    */
   absorb(other: Workspace, spaceOf?: (space: number) => number): void {
+    assert(this.#order === undefined, 'a workspace with a swap absorbs no other')
     if (other.writes.length > 0 || other.#order !== undefined) this.#checkWritable()
     if (other.grows) this.#checkRoom?.(this.bytes + other.bytes)
     if (other.usesReserve) {

@@ -1,5 +1,7 @@
 // WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
 // date by the reads that need them, so a few writes that nothing reads cost one element of an array each.
+
+import { assert } from '../../../base/assert.ts'
 import { noBytes } from '../../../base/empty.ts'
 import { heapCosts } from '../../../base/heap.ts'
 import { contains } from '../../../base/key-ranges.ts'
@@ -248,11 +250,13 @@ export class WriteSet {
 
   /**
    * Visits the puts in a range that no later write has replaced, in the direction of the range, until a visit returns
-   * false. REQUIRES: `sort` is complete.
+   * false.
    */
   visitPuts(space: number, range: PageRange, visit: (put: Put) => boolean, end?: number): void {
     const isReverse = range.reverse === true
-    this.#sorted?.get(space)?.keys.visit(isReverse ? range.lt : range.gte, isReverse, (key) => {
+    const sorted = this.#sorted?.get(space)
+    assert((sorted?.end ?? 0) === this.writes.length, 'puts are visited only after all are sorted')
+    sorted?.keys.visit(isReverse ? range.lt : range.gte, isReverse, (key) => {
       if (!contains(range, key)) return false
       const write = this.find(space, key, end)
       return write?.type !== 'put' || visit(write)

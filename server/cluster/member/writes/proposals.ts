@@ -1,5 +1,7 @@
 // Proposals: the calls that wait until their entry is applied. If leadership is lost before that, the outcome of a call
 // is unknown.
+
+import { assert } from '../../../../lib/internal/base.ts'
 import { StoreError } from '../../../core/store/store.ts'
 import type { Entry, LogIndex } from '../../raft/types.ts'
 
@@ -10,11 +12,11 @@ interface Waiting {
 }
 
 export class Proposals {
-  /** In ascending order of the index. */
   #waiting: Waiting[] = []
 
   /** Resolves once the entry at `index` is applied. This member must have proposed it. */
   wait(index: LogIndex): Promise<void> {
+    assert(index >= (this.#waiting.at(-1)?.index ?? 0), 'calls wait in the order of their entries')
     return new Promise((resolve, reject) => this.#waiting.push({ index, resolve, reject }))
   }
 

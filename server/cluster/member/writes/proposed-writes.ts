@@ -1,6 +1,6 @@
 // ProposedWrites: the writes of the entries that a leader has proposed and not applied. A read finds them with one lookup,
 // however many entries there are. Most entries are applied before a decision reads, and are never indexed.
-import type { Source } from '../../../../lib/internal/base.ts'
+import { assert, type Source } from '../../../../lib/internal/base.ts'
 import { Workspace, type Write, WriteSet } from '../../../../lib/internal/workspace.ts'
 import { isZeroCopy, recordWriteIn, type Writes, writesAt } from '../../../core/store/databases.ts'
 import type { LogIndex } from '../../raft/types.ts'
@@ -13,7 +13,6 @@ interface Proposed {
 }
 
 export class ProposedWrites {
-  /** In log order. */
   readonly #entries: Proposed[] = []
   #set: WriteSet | undefined
   #inSet = 0
@@ -26,6 +25,7 @@ export class ProposedWrites {
   }
 
   add(index: LogIndex, entryWrites: readonly Writes[]): void {
+    assert(index > (this.#entries.at(-1)?.index ?? 0), 'proposed writes are added in the order of the log')
     this.#entries.push({ index, entryWrites, end: 0 })
     const record = recordWriteIn(entryWrites)
     if (record !== undefined) [this.record, this.#recordAt] = [record, index]

@@ -210,7 +210,7 @@ test('the proposed writes of a leader are all shown, however many of them are ap
   const unapplied: { readonly index: number; readonly writes: readonly Write[] }[] = []
   const proposedWrites = new ProposedWrites()
   let proposed = copyOf(applied)
-  for (let index = 0; index < 600; index++) {
+  for (let index = 1; index <= 600; index++) {
     const run = new Run(proposedWrites.over(sourceOf(applied, random)), proposed, random)
     run.steps(10, 0)
     if (run.workspace.order !== undefined) continue
