@@ -77,7 +77,7 @@ export class Time {
   /** Runs a synchronous read as if the time had reached `timeMs`. The time itself does not move by that. */
   preview<Result>(timeMs: number, read: () => Result): Result {
     const earlierMs = this.#previewMs
-    this.#previewMs = Math.max(earlierMs, timeMs)
+    this.#previewMs = Math.max(this.now(), timeMs)
     try {
       return read()
     } finally {
@@ -119,11 +119,11 @@ export class Time {
 
   /** Whole milliseconds since 1970. */
   readonly now = (): number => {
-    if (this.#role !== 'member') {
-      const dateMs = Math.floor(this.#clock())
-      if (dateMs !== this.#dateMs && Number.isFinite(dateMs)) this.#advanceTo(dateMs)
-    }
-    return this.#previewMs > this.#lastMs ? this.#previewMs : this.#lastMs
+    if (this.#previewMs > this.#lastMs) return this.#previewMs
+    if (this.#role === 'member') return this.#lastMs
+    const dateMs = Math.floor(this.#clock())
+    if (dateMs !== this.#dateMs && Number.isFinite(dateMs)) this.#advanceTo(dateMs)
+    return this.#lastMs
   }
 
   #advanceTo(dateMs: number): void {
