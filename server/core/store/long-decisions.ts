@@ -63,7 +63,7 @@ async function runOn<Result>(
     const workspace = new Workspace(source)
     const counter = new SliceCounter()
     const steps = indexes.withUpdate(workspace, writes, counter)
-    let restoreMark = noop
+    let restoreMark: () => void = noop
     const pause = (): Promise<void> => {
       restoreMark = databases.crashGuard.keep()
       return setImmediate()
