@@ -45,7 +45,7 @@ const appliedBytes = 1 << 20
 const retried = <Result>(components: Components, step: () => Promise<Result>): Promise<Result> =>
   withRetries(step, components, memberPatience)
 
-/** Replaces all tables and the log by the snapshot. REQUIRES: no entry is applied meanwhile. */
+/** Replaces all tables and the log by the snapshot. */
 export async function installSnapshot(
   components: Components,
   log: EntryLog,
@@ -56,7 +56,6 @@ export async function installSnapshot(
     flushed.index > components.position().index,
     `a snapshot up to entry ${flushed.index} is older than what is applied`
   )
-  // The memtable must be empty. Otherwise its old entries would hide those of the new tables, or be flushed later.
   await retried(components, () => components.admin.flush())
   await components.scheduler.exclusively(() => switchTo(components, log, incoming))
   await components.log.dropAll(flushed.index)
@@ -65,10 +64,7 @@ export async function installSnapshot(
   components.writer.observers.meter?.reset()
 }
 
-/**
- * Replaces all tables, some of which are damaged, by those of another member. The log stays as it is. REQUIRES: applying
- * is paused, and the log contains the last entry of the snapshot, which is not applied yet or the last applied one.
- */
+/** Replaces all tables, some of which are damaged, by those of another member. The log stays as it is. */
 export async function replaceTables(components: Components, log: EntryLog, incoming: IncomingSnapshot): Promise<void> {
   const { flushed } = incoming
   const { applier } = components
@@ -96,6 +92,8 @@ async function switchTo(
   keepsLog = false
 ): Promise<void> {
   const { tree, installer, applier, fileGc } = components
+  // Its old entries would hide those of the new tables, or be flushed later.
+  assert(tree.isMemtableEmpty, 'the memtable is flushed before all tables are replaced')
   // The next compaction is picked by the free space, which was last measured without these tables.
   await startTask(components.health.measure())
   await retried(components, () => components.prepareFormat(laterFormat(baseFormat, dataFormat)))

@@ -116,11 +116,11 @@ async function flushOrFail(components: Components): Promise<void> {
   await Promise.race([components.admin.flush(), failed])
 }
 
-// REQUIRES: no writes, so that the log ends where the tables end.
 async function turnInto(
   components: Components,
   { clusterId, memberId, membership }: NewMember
 ): Promise<MemberIdentity> {
+  assert(components.tree.isMemtableEmpty, 'all writes are in tables when a database becomes a member')
   const flushed = components.position()
   const member = { clusterId, memberId, sinceIndex: flushed.index }
   await components.installer.install({ add: [], remove: [], flushed: { ...flushed, membership }, member }, [], [])
@@ -503,7 +503,7 @@ export class Member {
 
   /**
    * Replaces all tables by those of another member and keeps the log, which must contain the last entry of the snapshot.
-   * REQUIRES: applying is paused, and the snapshot contains everything that is applied.
+   * It belongs into a pause of `pauseApplying`.
    */
   replaceTables(incoming: IncomingSnapshot): Promise<void> {
     return replaceTables(this.#components, this.log, incoming)

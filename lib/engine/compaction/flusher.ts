@@ -4,6 +4,7 @@
 // overlap all later ones, so none of them could move down without a merge.
 
 import native from '#native'
+import { assert } from '../../base/assert.ts'
 import type { Emit } from '../../base/events.ts'
 import { isFull } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
@@ -106,6 +107,8 @@ export class Flusher {
     this.#pacing.setFlush(job)
     const result = yield* resultOf(done)
     const tables = writtenTables(second === undefined ? [output] : [output, second.output], result)
+    for (const { sequenceLast } of tables)
+      assert(sequenceLast <= newest.upTo.sequence, 'a flushed table has no entry beyond its position in the log')
     const add = tables.map((file) => ({ level: isValueFile(file) ? valueLevel : 0, table: file }))
     yield installer.install({ add, remove: [], flushed: newest.upTo }, tables, batch)
     const before = this.#last

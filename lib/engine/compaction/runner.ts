@@ -13,6 +13,7 @@ import { type NewFile, newFile, outputsNeeded, writtenTables } from '../tree/new
 import type { Pacing } from '../tree/pacing.ts'
 import { totalsOf } from '../tree/totals.ts'
 import { bytesOf, keyLevelsOf, referredBytesOf, type TableFile, type VersionEdit, valueLevel } from '../tree/version.ts'
+import { checkChoice } from './choice-check.ts'
 import type { Progress } from './forecast.ts'
 import type { Layout } from './layout.ts'
 import { endOfSpace, inputBytesOf, overlapping, runsBelow, tablesOf } from './merges.ts'
@@ -50,6 +51,7 @@ export class CompactionRunner {
   *run(compaction: Compaction, limits: OutputLimits): Task<TableFile[]> {
     const { tree, installer } = this.#context
     const inputs = tablesOf(compaction.inputs)
+    checkChoice(compaction, tree)
     for (const table of inputs) tree.busy.add(table.number)
     try {
       if (compaction.isDrop) {

@@ -61,8 +61,9 @@ export class TableLoad {
   #running: Promise<unknown> = Promise.resolve()
   #closed: Promise<void> | undefined
 
-  /** `check` is called between the steps of the load, and cancels it by throwing. REQUIRES: `mayBypassLog`. */
+  /** `check` is called between the steps of the load, and cancels it by throwing. */
   constructor(context: LoadContext, check: () => void = noop) {
+    assert(mayBypassLog(context), 'a load begins only if it may bypass the log')
     this.#context = context
     this.#runs = new SortedRuns(context)
     this.#check = () => {

@@ -11,7 +11,7 @@ import { finish, startTask, type Task } from '../../disk/tasks.ts'
 import type { FileGc } from './file-gc.ts'
 import type { FrozenMemtable, LsmTree } from './lsm-tree.ts'
 import type { Manifest } from './manifest.ts'
-import { applyEdit, type TableFile, type VersionEdit } from './version.ts'
+import type { TableFile, VersionEdit } from './version.ts'
 
 export interface InstallerContext {
   readonly disk: Disk
@@ -108,8 +108,7 @@ export class Installer {
     return manifest.append(
       () => {
         if (around.confirm?.(finishNow) === false) return undefined
-        // Applying the edit first throws if it is inconsistent. Such an edit must not reach the manifest.
-        applyEdit(tree.version, edit)
+        tree.checkEdit(edit, flushed)
         return { ...edit, syncedIndex: provableIndex(), nextNumber: currentNumber() }
       },
       (durable) =>

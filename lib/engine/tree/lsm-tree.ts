@@ -89,6 +89,7 @@ export class LsmTree {
   #frozen: readonly FrozenMemtable[] = []
   #viewNumber = 0
   #garbageBacklog = 0
+  #isClosed = false
   /** Is called after each change of the view. */
   onView: (() => void) | undefined
 
@@ -201,8 +202,20 @@ export class LsmTree {
    * no empty spans (native/core/memtable/empty_spans.h).
    */
   renewMemtable(): void {
+    assert(this.isMemtableEmpty, 'only an empty memtable is dropped without a flush')
     const { engine, memtableSize } = this.#options
     this.follow(this.#version, this.#tables, this.#frozen, native.createMemtable(engine, memtableSize.bytes))
+  }
+
+  /** Precedes the write of an edit, because one that cannot be installed must not reach the manifest. */
+  checkEdit(edit: VersionEdit, flushed: readonly FrozenMemtable[]): void {
+    assert(!this.#isClosed, 'no edit follows the close')
+    for (const [age, one] of flushed.entries())
+      assert(one === this.#frozen.at(-1 - age), 'a flush takes the oldest frozen memtables')
+    for (const { table } of edit.add)
+      assert(this.isOpen(table.number) || this.aside.has(table.number), 'a table is opened before it is installed')
+    // This asserts that each level has the tables that it loses, and that its run stays disjoint.
+    applyEdit(this.#version, edit)
   }
 
   /** Applies an edit that is in the manifest. `flushed` are the frozen memtables that its tables contain. */
@@ -338,6 +351,7 @@ export class LsmTree {
   }
 
   close(): void {
+    this.#isClosed = true
     for (const { handle } of this.obsolete.values()) native.release(handle)
     // A read that ends later still calls the file GC. The next open removes these files.
     this.obsolete.clear()

@@ -49,6 +49,7 @@ export class Applier {
   #position: FlushedState
   #queue: Promise<void> = Promise.resolve()
   #isOver = false
+  #isExclusive = false
   /** Ends the pause; undefined if there was none. */
   #resume: (() => void) | undefined
   /** Entries up to this index were applied during a pause. `apply` skips them. */
@@ -80,7 +81,14 @@ export class Applier {
    * position.
    */
   exclusively(work: () => Promise<void>): Promise<void> {
-    const done = this.#queue.then(work)
+    const done = this.#queue.then(async () => {
+      this.#isExclusive = true
+      try {
+        await work()
+      } finally {
+        this.#isExclusive = false
+      }
+    })
     this.#queue = done.catch(() => undefined)
     return done
   }
@@ -102,12 +110,13 @@ export class Applier {
     })
   }
 
-  /** Applies the entries that follow the last applied entry. REQUIRES: applying is paused. */
+  /** Applies the entries that follow the last applied entry, during a pause. */
   applyPaused(entries: readonly Applicable[]): void {
     for (let at = 0; at < entries.length; ) {
       const slice = sliceFrom(entries, at)
       at += slice.length
       this.#checkGoingOn()
+      assert(this.#isExclusive, 'entries are applied out of turn only during a pause')
       this.#applySlice(slice, undefined)
     }
     void this.#context.observers.meter?.finish()
@@ -116,6 +125,8 @@ export class Applier {
 
   /** New tables contain everything up to this position. */
   moveTo(position: FlushedState): void {
+    assert(this.#isExclusive || this.#isOver, 'no entry is applied while tables are replaced')
+    assert(position.index >= this.#position.index, 'new tables contain all applied entries')
     this.#position = position
     this.#context.time.reach(position.timeMs)
   }
@@ -189,7 +200,7 @@ export class Applier {
     const memtableBytes = this.#orPoison(() => {
       const bytes = applyRest?.() ?? this.#applyRecords(slice)
       const visible = native.visibleSequence(engine)
-      assert(visible === next.sequence, `entry ${next.index} ends at sequence ${visible}, not ${next.sequence}`)
+      assert(visible === next.sequence, 'each operation of an applied entry takes one sequence')
       return bytes
     })
     this.#meter(slice)
@@ -221,10 +232,11 @@ export class Applier {
     return memtableBytes
   }
 
-  /** The caller lets the meter read the last entry, which may be long. REQUIRES: the position precedes the slice. */
+  /** The caller lets the meter read the last entry, which may be long. */
   #meter(slice: readonly Applicable[]): void {
     const { meter } = this.#context.observers
     if (meter === undefined) return
+    assert(slice[0]?.index === this.#position.index + 1, 'entries are metered before the position passes them')
     let { sequence } = this.#position
     for (const { payload, operations } of slice) {
       if (operations > 0) meter.begin(payload, sequence)
@@ -264,7 +276,7 @@ function longPayloadOf([entry, ...others]: readonly Applicable[]): Uint8Array | 
 function positionAfter(position: FlushedState, slice: readonly Applicable[]): FlushedState {
   let { index, term, timeMs, sequence } = position
   for (const entry of slice) {
-    assert(entry.index === index + 1, `entry ${entry.index} is to be applied after entry ${index}`)
+    if (entry.index !== index + 1) assert(false, `entry ${entry.index} is to be applied after entry ${index}`)
     index = entry.index
     term = entry.term
     timeMs = Math.max(timeMs, entry.timeMs)

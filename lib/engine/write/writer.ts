@@ -18,6 +18,7 @@
 // record. The get submits it, and so finds the value 1 before the promises of the puts have resolved.
 
 import native from '#native'
+import { assert } from '../../base/assert.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError, wouldBlock } from '../../base/errors.ts'
 import type { Spans } from '../../base/spans.ts'
@@ -335,8 +336,8 @@ export class Writer {
     return !this.#isAtFront || this.#decision?.isForced === false
   }
 
-  /** REQUIRES: `#mayQueue`. */
   #add(queued: QueuedRecord): void {
+    assert(this.#mayQueue, 'a record that has to be written at once does not enter the write queue')
     if (this.#decision === undefined) this.#recordWriter.track(this.#queue.add(queued))
     else {
       this.#decision.successor = queued
@@ -449,14 +450,14 @@ export class Writer {
 
   /**
    * Runs a read after all earlier writes and before all later ones. Awaiting `drain` does not ensure the second part,
-   * because `drainSync` may apply later writes before the awaiting code continues. REQUIRES: `drain` has just returned
-   * a promise.
+   * because `drainSync` may apply later writes before the awaiting code continues.
    */
   inOrder<Result>(
     read: () => Result | Promise<Result>,
     _snapshot: object | undefined,
     _keys?: readonly (string | Uint8Array)[]
   ): Promise<Result> {
+    assert(this.#queue.last !== undefined, 'a read enters the write queue only if `drain` has returned a promise')
     return this.#queue.inOrder(read)
   }
 
