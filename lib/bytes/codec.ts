@@ -7,7 +7,6 @@
 import { invalid, VarveError } from '../base/errors.ts'
 import { isAscii, textOf } from '../base/key-text.ts'
 import type {} from './buffer.ts'
-import { parseJson } from './json.ts'
 import { storable } from './storable.ts'
 import { isWellFormed, mayBeDamaged, notUtf8Text, utf8Of } from './text.ts'
 
@@ -148,7 +147,7 @@ export function fromText(encoding: Encoding, text: string): unknown {
 
 function fromJson(text: string): unknown {
   try {
-    return parseJson(text)
+    return JSON.parse(text)
   } catch (error) {
     throw mismatch("A value is not JSON (valueEncoding 'json')", error)
   }

@@ -64,7 +64,7 @@ const rules = [
   // The client and the command line use these without the addon.
   [
     'base',
-    /^lib\/(base\/|bytes\/(codec|explained|json|operations|ordered|storable|text)$|collections\/structures\/(head|items|memory|subkeys|field-expiry\/trailer)$)/
+    /^lib\/(base\/|bytes\/(codec|explained|operations|ordered|storable|text)$|collections\/structures\/(head|items|memory|subkeys|field-expiry\/trailer)$)/
   ],
   ['names', /^lib\/names\//],
   ['encryption', /^lib\/disk\/(data-key|key-files|scratch-file)$/],

@@ -4,7 +4,6 @@ import { noop } from '../../base/empty.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Entry, Source, Steps } from '../../base/source.ts'
-import { parseJson } from '../../bytes/json.ts'
 import { StoredHash } from '../../collections/structures/hash.ts'
 import { hasFieldExpiry, isDamagedCollection, knownTypeOf } from '../../collections/structures/head.ts'
 import { type CollectionStore, defaultThresholds } from '../../collections/structures/store.ts'
@@ -51,7 +50,7 @@ const parsedAtOnceBytesMax = 2 ** 18
 
 export function jsonOf(bytes: Buffer): unknown {
   try {
-    return mayBeJson(bytes[0]) ? parseJson(bytes.utf8Slice(0, bytes.length)) : undefined
+    return mayBeJson(bytes[0]) ? JSON.parse(bytes.utf8Slice(0, bytes.length)) : undefined
   } catch {
     return undefined
   }
