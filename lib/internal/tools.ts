@@ -9,6 +9,7 @@ export {
 } from '../backup/backups.ts'
 export { openBucket } from '../backup/buckets/bucket.ts'
 export { about } from '../base/addon.ts'
+export { decodeFile, textInFile } from '../base/file-text.ts'
 export { valueEncodingOf } from '../bytes/encodings.ts'
 export { decodeOrdered, encodeOrderedPrefix, type OrderedKey } from '../bytes/ordered.ts'
 export type { LocalStore } from '../collections/calls/store.ts'

@@ -1,6 +1,7 @@
 // Checks of the value of one option.
 
 import { invalid } from '../base/errors.ts'
+import { textInFile } from '../base/file-text.ts'
 
 export function bytesOption(name: string, value: unknown, fallback: number, least: number, most: number): number {
   if (value === undefined) return fallback
@@ -31,12 +32,9 @@ export interface KeyOption {
   readonly encryptionKey?: EncryptionKey | undefined
 }
 
-/** The text of a key in the bytes of its file, which an editor may have saved with a byte order mark or as UTF-16. */
+/** The text of a key in the bytes of its file; empty if they are not UTF-8. */
 const textIn = ({ buffer, byteOffset, byteLength }: ArrayBufferView): string =>
-  Buffer.from(buffer, byteOffset, Math.min(byteLength, 1024))
-    .toString('latin1')
-    .replace(/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/, '')
-    .replaceAll('\0', '')
+  textInFile(new Uint8Array(buffer, byteOffset, Math.min(byteLength, 1024))) ?? ''
 
 /** Returns a copy of the key's bytes. The error does not repeat the value. @internal */
 export function parseKey(given: unknown, name = 'encryptionKey'): Buffer {
@@ -48,7 +46,8 @@ export function parseKey(given: unknown, name = 'encryptionKey'): Buffer {
   else if (/^[\w+/-]{43}=?$/.test(text)) key.write(text, 'base64')
   else {
     const fault = given === undefined ? ', but is not set' : given === '' ? ', but is empty' : ''
-    const advice = 'For a new key, run: openssl rand -hex 32'
+    const saving = ArrayBuffer.isView(given) ? 'If it is a text, save the file as UTF-8. ' : ''
+    const advice = `${saving}For a new key, run: openssl rand -hex 32`
     throw invalid(`${name} must be 32 random bytes, or their text in hex or base64${fault}. ${advice}`)
   }
   return key

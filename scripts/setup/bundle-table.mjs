@@ -109,7 +109,7 @@ const rules = [
   ],
   [
     'common',
-    /^server\/base\/(config\/(redis-parameters|version)|net\/(addresses|keep-alive|loopback|pem|tls-causes))$/
+    /^server\/base\/(config\/(redis-parameters|text-file|version)|net\/(addresses|keep-alive|loopback|pem|tls-causes))$/
   ],
   ['common', /^server\/base\/files\//],
   ['cli', /^server\/(cli\/(habits|program)|tooling\/terminal\/(exit|help-flags|leading-flags|output|paths))$/],

@@ -1,11 +1,11 @@
 // `varve function load|list|delete`: manages the libraries of Lua functions of a server, or of all shards of its cluster.
 import { createHash } from 'node:crypto'
 import { Command } from 'commander'
+import { readTextFile } from '../base/config/text-file.ts'
 import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
 import { bytesIn, itemsIn, mapIn } from '../tooling/connection/replies.ts'
 import { changeEverywhere, listEverywhere } from '../tooling/connection/shard-settings.ts'
 import { isReplyError, type Wire } from '../tooling/connection/wire.ts'
-import { readTextFile } from '../tooling/local/text-file.ts'
 import { exit, exitCodes, messageOf } from '../tooling/terminal/exit.ts'
 import { examples, print, printJson } from '../tooling/terminal/output.ts'
 

@@ -1,6 +1,6 @@
 // `varve simulate`: runs simulated clusters that are determined by a seed. It needs no server and writes no files.
-import { readFileSync } from 'node:fs'
 import { Command, InvalidArgumentError, Option } from 'commander'
+import { readTextFile } from '../base/config/text-file.ts'
 import type { Fault } from '../simulation/plan.ts'
 import type { Shrinkable, Shrunk } from '../simulation/shrink.ts'
 import type { TraceListener } from '../simulation/trace.ts'
@@ -166,7 +166,7 @@ async function shardsSubject(): Promise<Subject> {
 async function readPlan(path: string, kinds: readonly string[]): Promise<readonly Fault<string>[]> {
   const { planOf } = await import('../simulation/plan.ts')
   try {
-    return planOf(JSON.parse(readFileSync(path, 'utf8')), kinds)
+    return planOf(JSON.parse(readTextFile(path)), kinds)
   } catch (error) {
     throw exit(exitCodes.usage, `${path} is not a plan of faults: ${messageOf(error)}`)
   }

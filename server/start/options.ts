@@ -1,7 +1,7 @@
 // The options of `serve`, and the configuration that follows from them. Environment variables are not read: they belong
 // to the program.
 import { randomBytes } from 'node:crypto'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Database } from '../../lib/index.ts'
 import { checkOptions, invalid } from '../../lib/internal/base.ts'
@@ -12,7 +12,7 @@ import { type KeyName, type Setting, table, type Values } from '../base/config/k
 import { type Effective, loadConfig } from '../base/config/load.ts'
 import { connectionsDefault } from '../base/config/machine.ts'
 import { shown } from '../base/config/readers.ts'
-import { isEncryptionKey, readKeyFile } from '../base/config/secret-files.ts'
+import { readSecretFile } from '../base/config/secret-files.ts'
 
 /** Sizes are texts such as '64MiB'. */
 type Given<Value> = (Value extends number ? number | string : Value) | undefined
@@ -103,10 +103,7 @@ export function effectiveOf(options: ServeOptions): Effective {
     ({ secret }) => secret !== 'storage.encryption_key' || !hasDatabase(options, layer)
   )
   const program = { layer, faults, notes: read?.notes ?? [], emptySecrets: unset }
-  const result = loadConfig({
-    program,
-    readSecret: (path, name) => (isEncryptionKey(name) ? readKeyFile(path) : readFileSync(path, 'utf8'))
-  })
+  const result = loadConfig({ program, readSecret: readSecretFile })
   if (!result.ok) throw invalid(result.faults.join('\n'))
   return result
 }

@@ -1,11 +1,16 @@
-// Reads the files of encryption keys, and explains why the file of a secret cannot be read. No message has a secret, also
+// Reads the files of secrets and encryption keys, and explains why one cannot be read. No message has a secret, also
 // if it was given in place of the name of its file.
 
 import { readFileSync } from 'node:fs'
 import { messageOf } from '../../../lib/internal/base.ts'
-import { parseKey } from '../../../lib/internal/tools.ts'
+import { parseKey, textInFile } from '../../../lib/internal/tools.ts'
+import { readTextFile } from './text-file.ts'
 
 export const isEncryptionKey = (name: string): boolean => name.endsWith('.encryption_key')
+
+/** `name` is the configuration key of the secret. */
+export const readSecretFile = (path: string, name: string): string =>
+  isEncryptionKey(name) ? readKeyFile(path) : readTextFile(path)
 
 /** Returns the key in hex. The file has its 32 bytes, or their text. */
 export function readKeyFile(path: string): string {
@@ -21,7 +26,10 @@ export function readKeyFile(path: string): string {
     return parseKey(bytes).toString('hex')
   } catch {
     const size = bytes.length === 0 ? 'is empty' : `has ${bytes.length} bytes`
-    throw new Error(`${path} ${size}, but must contain 32 bytes in hex or base64, or the 32 random bytes themselves`)
+    const saving = textInFile(bytes) === undefined ? '. If it is a text, save the file as UTF-8' : ''
+    throw new Error(
+      `${path} ${size}, but must contain 32 bytes in hex or base64, or the 32 random bytes themselves${saving}`
+    )
   }
 }
 

@@ -8,8 +8,7 @@ export type Words =
 export const quoteFault = 'a quote is not closed, or no space follows it'
 
 export function wordsOf(line: string): Words {
-  // A file of commands may begin with a byte order mark.
-  const words = splitWords(Buffer.from(line.replace(/^\ufeff/, '')))
+  const words = splitWords(Buffer.from(line))
   if (words !== undefined) return { ok: true, words }
   return { ok: false, fault: `${quoteFault}. Put JSON in single quotes, as in '{"a":"b c"}'` }
 }

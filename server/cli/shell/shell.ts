@@ -5,6 +5,7 @@ import { createInterface, type Interface } from 'node:readline'
 import { Command } from 'commander'
 import { addClientFlags, type ClientFlags, targetOf } from '../../tooling/connection/address.ts'
 import { isEncryptedAt } from '../../tooling/connection/encryption.ts'
+import { linesOfStdin } from '../../tooling/local/stdin-lines.ts'
 import { exitCodes } from '../../tooling/terminal/exit.ts'
 import { examples, say } from '../../tooling/terminal/output.ts'
 import { historyPath, keepHistory, readHistory } from './history.ts'
@@ -38,7 +39,7 @@ export const shellCommand = (): Command =>
 /** Runs the lines of stdin. The exit code is 1 if one of the replies was an error. */
 async function runLines(shell: Shell): Promise<number> {
   let code: number = exitCodes.done
-  for await (const line of createInterface({ input: process.stdin })) {
+  for await (const line of linesOfStdin()) {
     const outcome = await shell.run(line)
     if (outcome === 'end') break
     if (outcome === 'failed') code = exitCodes.failed

@@ -3,7 +3,7 @@
 import { badLine } from '../../tooling/terminal/exit.ts'
 import { markColumn, marks, unprotect } from '../export/formulas.ts'
 import type { Row } from './csv.ts'
-import { type FileEntry, isFence, type Mapping, type Reading } from './entry.ts'
+import type { FileEntry, Mapping, Reading } from './entry.ts'
 import { type ExpiryField, expiryFieldOf } from './expiry.ts'
 import { earlier, expiryIn } from './records.ts'
 
@@ -71,7 +71,6 @@ export class Table {
       report.skip('blank rows', line)
       return undefined
     }
-    if (cells.length === 1 && isFence(name, line, this.#reading)) return undefined
     this.#checkWidth(line, cells)
     if (name === '' && !isDeliberate(key)) {
       throw badLine(file, line, 'the key is empty; write "" if that is meant, or remove the row')

@@ -3,9 +3,12 @@
 //
 // The text arrives in chunks. A row that is not complete is parsed again from its beginning, but only after the text
 // has doubled, so that the time stays proportional to the length of a long cell.
+//
+// The package csv-parse is not used: it looks at each byte in JavaScript, so that an import of wide rows has only 0.6 of
+// this rate, and less if it also reports lines and quotes.
 
-import { lineEndsIn } from '../../tooling/local/encoding.ts'
 import type { Exit } from '../../tooling/terminal/exit.ts'
+import { lineEndsIn } from './decoding.ts'
 
 export interface Row {
   /** The line in which the row begins. */
@@ -26,6 +29,8 @@ export interface CsvFormat {
 type Fault = (line: number, what: string) => Exit
 
 const incomplete = -1
+/** Bounds the memory if a quote is never closed. It is half of the longest string of V8. */
+const rowLengthMax = 2 ** 28
 
 export class CsvParser {
   readonly #format: CsvFormat
@@ -70,7 +75,11 @@ export class CsvParser {
       at = next
     }
     this.#text = this.#text.slice(at)
-    this.#parsesFrom = this.#text.length * 2
+    if (this.#text.length > rowLengthMax) {
+      const advice = 'Close its quote, or import so long a value from JSON lines'
+      throw this.#fault(this.#line, `this row has more than ${rowLengthMax} characters. ${advice}`)
+    }
+    this.#parsesFrom = Math.min(this.#text.length * 2, rowLengthMax + 1)
   }
 
   #lineEnds(from: number, to: number): number {

@@ -70,13 +70,6 @@ export function shown(key: string | Buffer): string {
   return `"${printable(bytes.subarray(0, shownBytesMax))}${bytes.length > shownBytesMax ? '…' : ''}"`
 }
 
-/** Whether a line is the fence of a code block, with which text comes from a chat or a README. It is reported. */
-export function isFence(line: string, number: number, { report }: Pick<Reading, 'report'>): boolean {
-  if (!/^\s*```[\w-]*\s*$/.test(line)) return false
-  report.skip('code fences', number)
-  return true
-}
-
 export function bytesOf(text: string, name: string, line: number, { file }: Reading): Buffer {
   const bytes = Buffer.from(text, 'base64')
   if (bytes.toString('base64url') === text.replace(/[\s=]/g, '').replaceAll('+', '-').replaceAll('/', '_')) return bytes

@@ -2,10 +2,10 @@
 // an array of such objects, or one object whose fields are the entries.
 
 import { stringEnd } from '../../../lib/internal/base.ts'
-import { lineEndsIn } from '../../tooling/local/encoding.ts'
 import { badLine, messageOf } from '../../tooling/terminal/exit.ts'
 import { isCollectionRecord } from './collections.ts'
-import { type FileEntry, isFence, type Reading } from './entry.ts'
+import { lineEndsIn } from './decoding.ts'
+import type { FileEntry, Reading } from './entry.ts'
 import { type ExactJson, parseExact } from './exact-json.ts'
 import { entryOfRecord } from './records.ts'
 
@@ -43,7 +43,7 @@ function* entriesOfLines(lines: readonly string[], before: number, reading: Read
 function* entriesOfLine(line: string, number: number, reading: Reading): Generator<FileEntry> {
   const parts = line.trimEnd().includes('\r') ? line.split('\r') : [line]
   for (const [i, part] of parts.entries()) {
-    if (part.trim() === '' || isFence(part, number + i, reading)) continue
+    if (part.trim() === '') continue
     const json = parsed(part, number + i, reading)
     yield entryOfRecord(json, json.value, number + i, reading)
   }

@@ -6,6 +6,7 @@ import { lineFeed } from '../../base/protocol/line-ends.ts'
 import { slotOf } from '../../base/topology/slots.ts'
 import { databaseOf } from '../../tooling/connection/databases.ts'
 import { badLine } from '../../tooling/terminal/exit.ts'
+import { wrongEncoding } from './decoding.ts'
 import type { Reading } from './entry.ts'
 import { ArrayParser } from './resp-arrays.ts'
 
@@ -66,6 +67,7 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
 }
 
 const star = 0x2a
+const byteOrderMark = Buffer.from('\ufeff')
 
 /** `prefix` is put before every key. */
 export async function* readCommands(
@@ -170,7 +172,8 @@ class CommandParser {
 
   *#parse(isEnd: boolean): Generator<FileCommand> {
     const bytes = Buffer.concat(this.#chunks)
-    let at = 0
+    const hasMark = this.#line === 1 && bytes.subarray(0, byteOrderMark.length).equals(byteOrderMark)
+    let at = hasMark ? byteOrderMark.length : 0
     while (at < bytes.length) {
       const words: Buffer[] = []
       const next = bytes[at] === star ? this.#array(bytes, at, words) : this.#inline(bytes, at, words, isEnd)
@@ -201,6 +204,8 @@ class CommandParser {
     const end = bytes.indexOf(lineFeed, from)
     if (end === -1 && !isEnd) return undefined
     const line = bytes.subarray(from, end === -1 ? bytes.length : end)
+    // In UTF-16, the first letter of a command has a zero.
+    if (this.#line === 1 && line.subarray(0, 4).includes(0)) throw wrongEncoding(this.#reading, 1)
     const found = splitWords(line)
     if (found === undefined) throw this.#fault('a quote is not closed, or text follows it without a space')
     words.push(...found)

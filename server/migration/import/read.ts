@@ -1,8 +1,8 @@
 // Reads the entries of a file in any of the formats, and notes what users may not expect of their keys.
 import type { Readable } from 'node:stream'
-import { decodeStream, lineEndsIn, utf8Of } from '../../tooling/local/encoding.ts'
 import { PartOrder } from './collections.ts'
-import { type FileEntry, type FileLibrary, isFence, isFirstPart, type Reading } from './entry.ts'
+import { commandBytesOf, decodeStream } from './decoding.ts'
+import { type FileEntry, type FileLibrary, isFirstPart, type Reading } from './entry.ts'
 import { readCsv } from './read-csv.ts'
 import { readJson, readJsonLines } from './read-json.ts'
 import { type FileCommand, readCommands } from './read-redis.ts'
@@ -35,7 +35,7 @@ export async function* readItems(
   options: ReadOptions
 ): AsyncGenerator<Iterable<Item>> {
   const { prefix = '' } = options
-  if (format === 'redis') yield* readCommands(utf8Of(input as AsyncIterable<Buffer>, options), prefix, options)
+  if (format === 'redis') yield* readCommands(commandBytesOf(input as AsyncIterable<Buffer>, options), prefix, options)
   else {
     const keys = new RepeatedKeys()
     const order = new PartOrder(options.file)
@@ -53,21 +53,17 @@ async function* entriesOf(
   if (format === 'jsonl') yield* readJsonLines(text, { ...options, isJsonLines: true })
   else if (format === 'csv') yield* readCsv(text, options.separator, options)
   else {
-    const whole = await wholeOf(text, options)
+    const whole = await wholeOf(text)
     yield format === 'json' ? readJson(whole, options) : await readYaml(whole, options)
   }
 }
 
 /** The whole text. Line ends of old Macs become LF, so that lines can be counted. */
-async function wholeOf(text: AsyncIterable<string>, reading: Reading): Promise<string> {
+async function wholeOf(text: AsyncIterable<string>): Promise<string> {
   const chunks: string[] = []
   for await (const chunk of text) chunks.push(chunk)
   const joined = chunks.join('')
-  const whole = joined.includes('\n') ? joined : joined.replaceAll('\r', '\n')
-  if (!whole.trimStart().startsWith('```')) return whole
-  return whole.replace(/^[ \t]*```.*$/gm, (line, at: number) =>
-    isFence(line, lineEndsIn(whole.slice(0, at)) + 1, reading) ? '' : line
-  )
+  return joined.includes('\n') ? joined : joined.replaceAll('\r', '\n')
 }
 
 /** Adds the prefix to each key, and reports keys that look like others. */

@@ -4,6 +4,7 @@ import { basename, extname } from 'node:path'
 import type { Readable } from 'node:stream'
 import { isRdb } from '../../base/rdb/read-file.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../../tooling/terminal/exit.ts'
+import { decoderOf } from './decoding.ts'
 import type { Input } from './input.ts'
 import { type ImportFormat, type ReadOptions, readItems, type TextFormat } from './read.ts'
 import { isDirectory, noteManifestBeside, startIn } from './redis/aof/files.ts'
@@ -21,7 +22,7 @@ export type FileOptions = Omit<ReadOptions, 'file'> & RdbOptions
 
 export async function openFile(given: string, format: ImportFormat | undefined, options: FileOptions): Promise<Input> {
   const file = given !== '-' && isDirectory(given) ? startIn(given, options.report) : given
-  const source = sourceOf(file, format, file !== given)
+  const source = sourceOf(file, format, file !== given, options.encoding)
   noteManifestBeside(file, options.report)
   if (source.format === 'aof') return (await import('./redis/aof/input.ts')).openAof(file, options)
   if (source.format === 'rdb' && source.bytes !== undefined)
@@ -47,7 +48,7 @@ export const mayBeStore = (file: string): boolean =>
   file !== '-' && !Object.hasOwn(formats, extname(file).toLowerCase())
 
 /** `isFromRedis`: the file was found in a directory of Redis. */
-function sourceOf(file: string, format: ImportFormat | undefined, isFromRedis: boolean): Source {
+function sourceOf(file: string, format: ImportFormat | undefined, isFromRedis: boolean, encoding?: string): Source {
   if (file === '-') {
     if (format === undefined) throw exit(exitCodes.usage, 'Say what comes from stdin: --format jsonl or --format csv.')
     if (format === 'aof') throw exit(exitCodes.usage, 'An append-only file is read twice: name it instead of -.')
@@ -60,7 +61,7 @@ function sourceOf(file: string, format: ImportFormat | undefined, isFromRedis: b
     refuseBinary(file, head)
     return {
       name: basename(file),
-      format: format ?? formatOf(file, head, isFromRedis),
+      format: format ?? formatOf(file, head, isFromRedis, encoding),
       bytes,
       open: () => createReadStream(file)
     }
@@ -113,7 +114,7 @@ function refuseBinary(file: string, head: Buffer): void {
   }
 }
 
-/** Another file `.aof` has commands for `redis-cli --pipe`, which act on the keys of the target, as they did in varve 0.2.0. */
+/** Another file `.aof` has commands for `redis-cli --pipe`, which act on the keys of the target. */
 function isAof(file: string, head: Buffer, isFromRedis: boolean): boolean {
   const name = basename(file).toLowerCase()
   if (!/\.aof$|^appendonly\.aof(?!.*\.(rdb|manifest|redis|resp)$)/.test(name)) return false
@@ -122,12 +123,13 @@ function isAof(file: string, head: Buffer, isFromRedis: boolean): boolean {
 }
 
 /** The format by the ending of the name. Files with other endings, such as .txt, are recognised by their beginning. */
-function formatOf(file: string, head: Buffer, isFromRedis: boolean): ImportFormat {
+function formatOf(file: string, head: Buffer, isFromRedis: boolean, encoding?: string): ImportFormat {
   if (isAof(file, head, isFromRedis)) return 'aof'
   if (isRdb(head) && head.some((byte) => byte >= 0xfa)) return 'rdb'
   const known = formats[extname(file).toLowerCase()]
   if (known !== undefined) return known
-  const text = (head[1] === 0 || head[0] === 0xff ? head.toString('utf16le') : head.toString()).replace(/^\ufeff/, '')
+  // The head may end within a character, and commands may contain any bytes.
+  const text = decoderOf(encoding, { fatal: false }).decode(head)
   if (/^\s*[{[]/.test(text)) return 'json'
   if (/^\*\d+\r\n\$|^\s*(SET|MSET|SETEX|PSETEX|SETNX|DEL|SELECT \d+)\b/i.test(text)) return 'redis'
   if (/^"?sep=|^[^\n]*[,;\t|]/.test(text)) return 'csv'

@@ -4,7 +4,8 @@ import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { bareSecret } from '../../base/config/readers.ts'
 import { secretFileFault } from '../../base/config/secret-files.ts'
-import { readTextFile } from '../local/text-file.ts'
+import { readTextFile } from '../../base/config/text-file.ts'
+import { linesOfStdin } from '../local/stdin-lines.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 
 /** The password from the variable, or from the file that the variable with _FILE names; undefined if neither is set. */
@@ -29,7 +30,7 @@ export async function askPassword(user: string, variable = 'VARVE_PASSWORD'): Pr
 
 /** Reads a new password: entered twice on a terminal, else the first line of stdin. */
 export async function newPassword(user: string): Promise<string> {
-  const password = process.stdin.isTTY ? await promptTwice(user) : await firstLine(process.stdin)
+  const password = process.stdin.isTTY ? await promptTwice(user) : await firstLine()
   if (password === '') throw exit(exitCodes.usage, 'A password is not empty.')
   return password
 }
@@ -41,8 +42,8 @@ async function promptTwice(user: string): Promise<string> {
   return password
 }
 
-async function firstLine(input: NodeJS.ReadableStream): Promise<string> {
-  for await (const line of createInterface({ input })) return bareSecret(line)
+async function firstLine(): Promise<string> {
+  for await (const line of linesOfStdin()) return line
   return ''
 }
 

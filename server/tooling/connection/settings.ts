@@ -1,7 +1,8 @@
 // The settings that `varve config set` saves: $XDG_CONFIG_HOME/varve/config.json, by default under ~/.config, on
 // Windows under %APPDATA%.
-import { mkdirSync, readFileSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { readTextFile } from '../../base/config/text-file.ts'
 import { replaceFileSync } from '../../base/files/replace-file.ts'
 import { configHome } from '../local/homes.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
@@ -26,7 +27,7 @@ export function readSettings(): Settings {
   const path = settingsPath()
   if (path === undefined) return {}
   try {
-    return checked(JSON.parse(readFileSync(path, 'utf8')) as unknown)
+    return checked(JSON.parse(readTextFile(path)) as unknown)
   } catch (error) {
     if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR') return {}
     throw exit(exitCodes.usage, `${path} cannot be used: ${messageOf(error)}. Correct or remove this file.`)

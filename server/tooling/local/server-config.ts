@@ -3,9 +3,9 @@ import { statSync } from 'node:fs'
 import { withoutSecrets } from '../../../lib/internal/base.ts'
 import type { KeyName } from '../../base/config/keys.ts'
 import type { ConfigResult, Effective, FlagValues, OpensSecrets, ReadSecret } from '../../base/config/load.ts'
-import { isEncryptionKey, readKeyFile } from '../../base/config/secret-files.ts'
+import { isEncryptionKey, readSecretFile } from '../../base/config/secret-files.ts'
+import { readTextFile } from '../../base/config/text-file.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
-import { readTextFile } from './text-file.ts'
 
 export interface ConfigUse {
   readonly flags?: FlagValues
@@ -45,8 +45,6 @@ export async function loadServerConfig(file: string | undefined, use: ConfigUse)
     opensSecrets: typeof opensSecrets === 'function' ? opensSecrets : undefined
   })
 }
-
-const readSecretFile: ReadSecret = (path, name) => (isEncryptionKey(name) ? readKeyFile(path) : readTextFile(path))
 
 /** Reading a pipe again would block the server until a program writes to it. */
 const isPipe = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFIFO() === true

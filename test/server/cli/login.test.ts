@@ -19,7 +19,7 @@ beforeAll(async () => {
 
 afterAll(() => server[Symbol.asyncDispose]())
 
-const as = (user: string, password: string, args: readonly string[], input?: string) =>
+const as = (user: string, password: string, args: readonly string[], input?: string | Buffer) =>
   varve([...args, '--port', String(server.port), ...(user === '' ? [] : ['--user', user])], {
     env: { ...env, ...(password === '' ? {} : { VARVE_PASSWORD: password }) },
     ...(input === undefined ? {} : { input })
@@ -61,7 +61,7 @@ describe('logging in', () => {
 })
 
 describe('users', () => {
-  const root = (args: readonly string[], input?: string) => as('root', 'hunter2', args, input)
+  const root = (args: readonly string[], input?: string | Buffer) => as('root', 'hunter2', args, input)
 
   test('are added with a password from stdin, listed and removed', async () => {
     // The list contains random salts and hashes, in which a short password could occur by chance.
@@ -81,6 +81,12 @@ describe('users', () => {
     const again = await root(['user', 'del', 'ada'])
     expect([again.code, again.stderr]).toEqual([1, 'There is no user ada.\n'])
     expect((await as('ada', password, ['ping'])).code).toBe(3)
+  })
+
+  test.each(['latin1', 'utf16le'] as const)('get no password from stdin in %s', async (encoding) => {
+    const { code, stderr } = await root(['user', 'add', 'zoe'], Buffer.from('Käse\n', encoding))
+    expect([code, stderr]).toEqual([1, expect.stringContaining('Save the file as UTF-8')])
+    expect((await root(['user', 'list'])).stdout).not.toContain('zoe')
   })
 
   test('keep the permissions that no flag names, and get only the channels of their prefix', async () => {

@@ -27,7 +27,7 @@ beforeAll(async () => {
 
 afterAll(() => server[Symbol.asyncDispose]())
 
-const shell = (input: string, ...args: string[]) =>
+const shell = (input: string | Buffer, ...args: string[]) =>
   varve(['shell', '--port', String(server.port), ...args], { env, input })
 
 describe('a shell', () => {
@@ -51,6 +51,14 @@ describe('a shell', () => {
       "(error) ERR wrong number of arguments for 'mget' command",
       ''
     ])
+  })
+
+  test('reads stdin as UTF-8, and stops before a line that is not', async () => {
+    expect((await shell('\ufeffSET text café\r\n')).stdout).toBe('OK\n')
+    const latin = await shell(Buffer.from('PING\nSET text Zoë\nDEL text\n', 'latin1'))
+    const stderr = 'stdin:2: this line is not text in UTF-8. Save the file as UTF-8.\n'
+    expect(latin).toEqual({ code: 1, stdout: 'PONG\n', stderr })
+    expect((await shell('GET text\n', '--json')).stdout).toBe('"café"\n')
   })
 
   test('prints replies as JSON', async () => {
@@ -117,7 +125,7 @@ test('splits a line into words', () => {
   ])
   expect(words("'it\\'s'")).toEqual(["it's"])
   expect(words('"\\xff\\x00"')).toEqual(['\xff\0'])
-  expect(words('\ufeffget a\u00a0é ""')).toEqual(['get', 'a\xc2\xa0\xc3\xa9', ''])
+  expect(words('get a\u00a0é ""')).toEqual(['get', 'a\xc2\xa0\xc3\xa9', ''])
   for (const line of ['"open', "a 'open", 'x"y"z', "'a''b'", 'set k {"a":"b c"}', 'set k ["a"]'])
     expect(words(line)).toMatch(/^a quote is not closed, or no space follows it\. Put JSON in single quotes/)
   expect(words('')).toEqual([])

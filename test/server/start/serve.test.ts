@@ -153,4 +153,8 @@ test('a password is read from its file', async () => {
   writeFileSync(file, 'secret\n')
   const server = await served({ temporary: true, config: { auth: { password_file: file } } })
   expect(server.connection.password).toBe('secret')
+  writeFileSync(file, 'secret\n', 'utf16le')
+  await expect(served({ temporary: true, config: { auth: { password_file: file } } })).rejects.toThrow(
+    'Save the file as UTF-8'
+  )
 })

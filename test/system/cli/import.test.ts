@@ -119,7 +119,8 @@ describe('the command', () => {
   test('files with other endings are recognised, or refused with the way to convert them', async () => {
     const unicodeText = join(directory.path, 'excel.txt')
     writeFileSync(unicodeText, Buffer.from('\ufeffkey\tvalue\r\nu1\tZoë\r\n', 'utf16le'))
-    expect((await load(unicodeText)).code).toBe(0)
+    expect((await load(unicodeText)).stderr).toMatch(/excel\.txt:1: this line is not UTF-8\. .*--encoding/)
+    expect((await load(unicodeText, '--encoding', 'utf-16le')).code).toBe(0)
     expect((await load(fileOf('commands.txt', 'SET u2 1\n'))).code).toBe(0)
     expect((await load(fileOf('lines.txt', '{"key":"u3","value":1}\n'))).code).toBe(0)
     expect(await valuesOf('u1', 'u2', 'u3')).toEqual(['Zoë', '1', '1'])

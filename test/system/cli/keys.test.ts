@@ -373,7 +373,7 @@ describe('calls', () => {
   test.each(cases)('%s: %s', async (name, subject, { call, option = 'encryptionKey', ...row }) => {
     const [encrypted, plain] = [await copier(subject, right), await copier(subject)]
     const given = (place: string, options: Options) => outcome(() => call(place, options))
-    const texts = [Buffer.from(`${right}\n`), Buffer.from(`\ufeff${right}\r\n`, 'utf16le')]
+    const texts = [Buffer.from(`${right}\n`), Buffer.from(`\ufeff${right}\r\n`)]
     for (const key of name === 'serve' ? [right] : [right, Buffer.from(right, 'hex'), ...texts])
       expect.soft(await given(encrypted(), { [option]: key }), 'right').toEqual(silent)
 

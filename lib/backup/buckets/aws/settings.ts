@@ -2,6 +2,7 @@
 
 import { homedir } from 'node:os'
 import { invalid } from '../../../base/errors.ts'
+import { decodeFile } from '../../../base/file-text.ts'
 import { isForbidden } from '../../../base/permissions.ts'
 import { type Disk, isPermanent } from '../../../disk/fs.ts'
 import { type BucketOptions, isRegion, parseEndpoint } from '../../../options/bucket.ts'
@@ -22,9 +23,7 @@ export interface AwsSettings {
 export const variable = (name: string): string | undefined => process.env[name]?.trim() || undefined
 
 export async function readText(disk: Disk, path: string): Promise<string> {
-  const bytes = await disk.readFile(disk.absolute(withHome(path)), 16 << 20)
-  // Windows PowerShell writes UTF-16.
-  return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8').replace(/^\ufeff/, '')
+  return decodeFile(await disk.readFile(disk.absolute(withHome(path)), 16 << 20), path)
 }
 
 const withHome = (path: string): string => path.replace(/^~(?=[/\\])/, home)

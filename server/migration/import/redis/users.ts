@@ -1,6 +1,7 @@
 // `varve import --users`: creates the users of a running Redis, or of an ACL file, and reports each rule that is lost.
 import { readFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
+import { textInFile } from '../../../../lib/internal/tools.ts'
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import { type ClientFlags, targetOf } from '../../../tooling/connection/address.ts'
 import { bytesIn, itemsIn } from '../../../tooling/connection/replies.ts'
@@ -105,7 +106,12 @@ async function listingOfFile(path: string): Promise<Listing> {
   const bytes = await (path === '-' ? buffer(process.stdin) : readFile(path)).catch((error: unknown) => {
     throw exit(exitCodes.failed, `${path} cannot be read: ${messageOf(error)}.`)
   })
-  return { lines: bytes.toString('latin1').split(/\r?\n/) }
+  const text = textInFile(bytes)
+  if (text === undefined) {
+    const advice = 'Save the file as UTF-8. If its names or patterns are other bytes, import from the running Redis.'
+    throw exit(exitCodes.failed, `${path === '-' ? 'stdin' : path} is not text in UTF-8. ${advice}`)
+  }
+  return { lines: Buffer.from(text).toString('latin1').split(/\r?\n/) }
 }
 
 async function listingOfServer(url: string, flags: SourceFlags): Promise<Listing> {

@@ -143,15 +143,17 @@ test('each source comes before the ones that were there already', async () => {
   expect(await signer(opened({ profile: 'default', credentials: issue('option') }))).toBe('option')
 })
 
-test.each(['utf8', 'utf16le'] as const)(
-  'a profile may be saved in %s with a BOM, CRLF and comments',
-  async (encoding) => {
-    const text = `\ufeff[ default ] # mine\n; region = a\ns3 =\n  region = b\nregion = eu-north-1 # c\n${keysOf('saved')}`
-    setVariables({ AWS_CONFIG_FILE: fileWith(Buffer.from(text.replaceAll('\n', '\r\n'), encoding)) })
-    s3.region = 'eu-north-1'
-    expect([await signer(), s3.requests.length]).toEqual(['saved', 1])
-  }
-)
+test('a profile may be saved with a BOM, CRLF and comments', async () => {
+  const text = `\ufeff[ default ] # mine\n; region = a\ns3 =\n  region = b\nregion = eu-north-1 # c\n${keysOf('saved')}`
+  setVariables({ AWS_CONFIG_FILE: fileWith(text.replaceAll('\n', '\r\n')) })
+  s3.region = 'eu-north-1'
+  expect([await signer(), s3.requests.length]).toEqual(['saved', 1])
+})
+
+test('a profile in UTF-16 is refused', async () => {
+  setVariables({ AWS_CONFIG_FILE: fileWith(Buffer.from(`\ufeff[default]\n${keysOf('saved')}`, 'utf16le')) })
+  await expect(signer()).rejects.toThrow('Save the file as UTF-8')
+})
 
 test.each([20, -20])('a role is assumed with a clock that is %d minutes off, and after its correction', async (off) => {
   setVariables({ AWS_CONFIG_FILE: fileWith(`[default]\nrole_arn = a\nsource_profile = default\n${keysOf('own')}`) })

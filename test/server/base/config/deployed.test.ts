@@ -47,21 +47,25 @@ test('variables lose their line ends, and a password keeps its spaces', () => {
   expect(loadConfig({ env })).toMatchObject({ config })
 })
 
-const encodings: Record<string, (text: string) => Buffer> = {
-  'UTF-8 with a mark': (text) => Buffer.from(`\ufeff${text}`),
-  'UTF-16': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
-  'Windows-1252': (text) => Buffer.from(text.replace('€', '\x80'), 'latin1')
-}
-
-test.each(Object.entries(encodings))('a password is read from files in %s', async (_, encode) => {
-  const inline = await configOf(encode('auth:\r\n  password: Käse5€\r\n'))
-  const named = await configOf(`auth:\n  password_file: ${fileOf('password', encode('Käse5€\r\n'))}`)
+test.each(['', '\ufeff'])('a password is read from files in UTF-8 that begin with %j', async (mark) => {
+  const inline = await configOf(`${mark}auth:\r\n  password: Käse5€\r\n`)
+  const named = await configOf(`auth:\n  password_file: ${fileOf('password', `${mark}Käse5€\r\n`)}`)
   expect([inline.auth.password, named.auth.password]).toEqual(['Käse5€', 'Käse5€'])
 })
 
-test('an ambiguous encoding is refused with its line, without showing the password', async () => {
-  const cyrillic = Buffer.from('auth:\n  password: x\xef\xe0\xf0\xee\n', 'latin1')
-  await expect(configOf(cyrillic)).rejects.toThrow(/^[^"]*line 2 of [^"]*Save the file as UTF-8\.$/)
+const otherEncodings: Record<string, (text: string) => Buffer> = {
+  'UTF-16': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
+  'UTF-16 without a mark': (text) => Buffer.from(text, 'utf16le'),
+  'Windows-1252': (text) => Buffer.from(text.replace('a', 'ä'), 'latin1')
+}
+
+test.each(Object.entries(otherEncodings))('files in %s are refused, and no secret is shown', async (_, encode) => {
+  const texts = [
+    encode('auth:\r\n  password: 5ecret\r\n'),
+    `auth:\n  password_file: ${fileOf('password', encode('a5ecret\r\n'))}`,
+    `storage:\n  encryption_key_file: ${fileOf('key', encode(`${'a5ec'.repeat(16)}\r\n`))}`
+  ]
+  for (const text of texts) await expect(configOf(text)).rejects.toThrow(/^(?!.*5ecr).*save the file as UTF-8/is)
 })
 
 test.each([

@@ -91,7 +91,9 @@ test('an export is restored after a spreadsheet has saved it again', async () =>
   const saved = (all: (readonly string[])[], separator: string): string =>
     all.map((cells) => `${cells.map((cell) => `"${cell}"`).join(separator)}\r\n`).join('')
   expect(await imported(`\ufeff${saved([header, ...rows.toReversed()], ';')}`)).toEqual(sample)
-  expect(await imported(Buffer.from(`\ufeff${saved([header, ...rows], '\t')}`, 'utf16le'))).toEqual(sample)
+  expect(
+    await imported(Buffer.from(`\ufeff${saved([header, ...rows], '\t')}`, 'utf16le'), '--encoding', 'utf-16le')
+  ).toEqual(sample)
   const moved = [header, ...rows].map((cells) => cells.toReversed())
   expect(await imported(saved(moved, ','))).toEqual(sample)
   // The spreadsheet has dropped an apostrophe and an empty last cell, and its user has edited a cell.

@@ -1,5 +1,7 @@
 // Tests how `varve import` reads CSV: cells and rows, and what it recognises of the files of spreadsheets.
 import { describe, expect, test } from 'vitest'
+import { CsvParser } from '../../../../server/migration/import/csv.ts'
+import { badLine } from '../../../../server/tooling/terminal/exit.ts'
 import { nowMs, pairsOf, read } from './support.ts'
 
 const csv = async (text: string | readonly string[], options = {}) => {
@@ -54,6 +56,7 @@ describe('rows and cells', () => {
     ['', 'file:1: the header "key,value" is missing.'],
     ['a,b\n1,2\n', 'file:1: the header must name key and value, not a, b; --key and --value choose other columns.'],
     ['key,value\n1,2\n3\n', /^file:3: the row has 1 cell and the header 2; /],
+    ['```csv\nkey,value\na,1\n```\n', /^file:4: the row has 1 cell and the header 2; /],
     ['key,value\n1,2,3\n', /^file:2: the row has 3 cells and the header 2; /],
     ['key,value\n1,"2\n', 'file:2: a quote opens in this row and is never closed.'],
     ['key,value\n1,"2" 3\n', /^file:2: text follows the closing quote/],
@@ -61,6 +64,16 @@ describe('rows and cells', () => {
     ['key,value,value\na,1,2\n', 'file:1: several columns are called value: rename all but one.']
   ])('refuse %j', async (text, said) => {
     expect(await csv(text)).toEqual(typeof said === 'string' ? said : expect.stringMatching(said))
+  })
+
+  test('an open quote does not take the rest of a large file into memory', () => {
+    const parser = new CsvParser({ separator: ',' }, 1, (line, what) => badLine('file', line, what))
+    expect([...parser.push('a,1\nb,"2\n')]).toHaveLength(1)
+    const mebibyte = 'c,3\n'.repeat(2 ** 18)
+    for (let i = 0; i < 255; i++) expect([...parser.push(mebibyte)]).toEqual([])
+    expect(() => [...parser.push(mebibyte)]).toThrow(
+      /^file:2: this row has more than 268435456 characters. Close its quote/
+    )
   })
 
   test('before an error are read', async () => {
@@ -89,11 +102,6 @@ describe('what spreadsheets and people add', () => {
     ['blank rows', 'key,value\n,\na,"1,5"\n\n , \n', ['Skipped blank rows: 3, the first in line 2.']],
     ['quoted blank rows', '"key","value"\n"a","1,5"\n"",""\n', ['Skipped blank rows: 1, the first in line 3.']],
     ['spaces behind commas', 'key, value\na, "1,5"\n', ['The space behind each separator is not part of the cells.']],
-    [
-      'a code fence',
-      '```csv\nkey,value\na,"1,5"\n```\n',
-      ['Skipped rows above the header: 1, the first in line 1.', 'Skipped code fences: 1, the first in line 4.']
-    ],
     ['another column', 'key,value,note\na,"1,5",x\n', ['These columns are not imported: note.']]
   ])('%s', async (_, text, report) => {
     const found = await read('csv', text)

@@ -22,13 +22,14 @@ const entriesOf = (random: Random): Pairs =>
 const isIn1252 = (text: string): boolean => /^[\0-\x7f\xa0-\xff€“”’–]*$/.test(text)
 const signs1252: Readonly<Record<string, string>> = { '€': '\x80', '“': '\x93', '”': '\x94', '’': '\x92', '–': '\x96' }
 
+/** The first word of each name is the value of `--encoding`. */
 const encodings: Readonly<Record<string, (text: string) => Buffer>> = {
-  'UTF-8': (text) => Buffer.from(text),
-  'UTF-8 with a mark': (text) => Buffer.from(`\ufeff${text}`),
-  'UTF-16': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
-  'UTF-16 without a mark': (text) => Buffer.from(text, 'utf16le'),
-  'big-endian UTF-16': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
-  'Windows-1252': (text) =>
+  'utf-8': (text) => Buffer.from(text),
+  'utf-8 with a mark': (text) => Buffer.from(`\ufeff${text}`),
+  'utf-16le': (text) => Buffer.from(text, 'utf16le'),
+  'utf-16le with a mark': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
+  'utf-16be with a mark': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
+  'windows-1252': (text) =>
     Buffer.from(
       text.replace(/[€“”’–]/g, (sign) => signs1252[sign] ?? sign),
       'latin1'
@@ -109,9 +110,9 @@ test.each([
   for (let i = 0; i < rounds; i++) {
     const pairs = entriesOf(random)
     const { text, form } = write(pairs, random)
-    const encoding = random.pick(Object.keys(encodings).filter((name) => name !== 'Windows-1252' || isIn1252(text)))
+    const encoding = random.pick(Object.keys(encodings).filter((name) => name !== 'windows-1252' || isIn1252(text)))
     const bytes = encodings[encoding]?.(text) ?? Buffer.alloc(0)
-    const found = await read(format, fragments(bytes, random, 200))
+    const found = await read(format, fragments(bytes, random, 200), { encoding: encoding.split(' ')[0] })
     expect([{ encoding, ...form }, found.fault, pairsOf(found)]).toEqual([{ encoding, ...form }, undefined, pairs])
   }
 })

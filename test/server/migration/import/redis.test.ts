@@ -8,11 +8,17 @@ import { Report } from '../../../../server/migration/import/report.ts'
 import { nowMs } from './support.ts'
 
 /** The commands as texts of bytes, each after its line; or the message of the error. */
-async function read(chunks: readonly (Buffer | string)[], prefix = ''): Promise<string[] | string> {
+async function read(chunks: readonly (Buffer | string)[], prefix = '', encoding?: string): Promise<string[] | string> {
   const commands: string[] = []
   const input = Readable.from(chunks.map((chunk) => Buffer.from(chunk as string)))
   try {
-    for await (const items of readItems('redis', input, { file: 'file', nowMs, prefix, report: new Report() })) {
+    for await (const items of readItems('redis', input, {
+      file: 'file',
+      nowMs,
+      prefix,
+      encoding,
+      report: new Report()
+    })) {
       for (const item of items) {
         if (!isCommand(item)) throw new Error('an entry among commands')
         commands.push([item.line, ...item.words.map((word) => word.toString('latin1'))].join(' '))
@@ -40,10 +46,20 @@ test('inline commands and RESP may be mixed, and split at any byte', async () =>
   }
 })
 
-test('a file in UTF-16, as PowerShell writes it, is read as UTF-8', async () => {
-  expect(await read([Buffer.from('\ufeffSET a é\r\n', 'utf16le')])).toEqual(['1 SET a \xc3\xa9'])
-  expect(await read([Buffer.from('\ufeffSET a é\r\n')])).toEqual(['1 SET a \xc3\xa9'])
+test('a file may begin with the mark of UTF-8', async () => {
+  const whole = Buffer.from('\ufeffSET a é\r\n')
+  for (let cut = 0; cut <= whole.length; cut++)
+    expect(await read([whole.subarray(0, cut), whole.subarray(cut)])).toEqual(['1 SET a \xc3\xa9'])
 })
+
+test.each(['\ufeffSET a "é"\r\n', 'SET a é\r\n'])(
+  '%j in UTF-16 needs --encoding, and is sent as UTF-8',
+  async (text) => {
+    const bytes = Buffer.from(text, 'utf16le')
+    expect(await read([bytes])).toMatch(/^file:1: this line is not UTF-8\. .*--encoding/)
+    expect(await read([bytes], '', 'utf-16le')).toEqual(['1 SET a \xc3\xa9'])
+  }
+)
 
 test('the prefix is put before keys only', async () => {
   const lines = 'SET a b\nMSET a 1 b 2\nDEL a b\nEXPIRE a 10\nRENAME a b\n'

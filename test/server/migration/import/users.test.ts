@@ -26,7 +26,7 @@ user later on ${hash} ~* role=x +@all
 user bad on #12 ~* +@all
 `
 
-const importing = (port: number, input: string, ...flags: string[]) =>
+const importing = (port: number, input: string | Buffer, ...flags: string[]) =>
   run(['import', '-', '--users', '--port', String(port), ...flags], { input, env: { VARVE_PASSWORD: 'secret' } })
 
 test('the users get no more rights, and each lost rule is reported', async () => {
@@ -92,4 +92,13 @@ test('a user of Redis is an administrator in the console only with all commands,
     expect(hasRole(await userWith(text), 'admin'), text).toBe(false)
   expect((await userWith('+@all -@dangerous')).rules.length).toBeLessThan(25)
   expect(await userWith('-@all +@all')).toMatchObject({ role: 'admin', rules: [] })
+})
+
+test('an ACL file is UTF-8, with or without a mark', async () => {
+  const line = 'user zoë on >Käse ~* +@all\r\n'
+  expect((await importing(1, `\ufeff${line}`, '--dry-run')).stdout).toMatch(/^1 user would be imported/)
+  for (const encoding of ['latin1', 'utf16le'] as const) {
+    const { code, stderr } = await importing(1, Buffer.from(line, encoding), '--dry-run')
+    expect([code, stderr]).toEqual([1, expect.stringContaining('stdin is not text in UTF-8. Save the file as UTF-8.')])
+  }
 })
