@@ -13,7 +13,7 @@ interface Options {
 export async function* decodeStream(input: AsyncIterable<Buffer>, options: Options): AsyncGenerator<string> {
   const decoder = decoderOf(options.encoding, { fatal: true })
   let line = 1
-  let isInFirstLine = true
+  let start = ''
   let previous: Buffer | undefined
   const decode = (chunk?: Buffer): string => {
     try {
@@ -25,9 +25,9 @@ export async function* decodeStream(input: AsyncIterable<Buffer>, options: Optio
   }
   for await (const chunk of input) {
     const text = decode(chunk)
-    // UTF-16 without a mark may be valid UTF-8, with a zero beside each line end. No format has one in its first line.
-    if (isInFirstLine && /^[^\r\n]*[\r\n]?\0/.test(text)) throw wrongEncoding(options, 1)
-    isInFirstLine &&= !/[\r\n]/.test(text)
+    // UTF-16 without a mark may be valid UTF-8. Data may contain zeros, but not in the first four characters of a file.
+    start += text.slice(0, 4 - start.length)
+    if (start.includes('\0')) throw wrongEncoding(options, 1)
     line += lineEndsIn(text)
     previous = chunk
     yield text

@@ -172,6 +172,8 @@ class CommandParser {
 
   *#parse(isEnd: boolean): Generator<FileCommand> {
     const bytes = Buffer.concat(this.#chunks)
+    // In UTF-16, the first character of a command has a zero.
+    if (this.#line === 1 && bytes.subarray(0, 4).includes(0)) throw wrongEncoding(this.#reading, 1)
     const hasMark = this.#line === 1 && bytes.subarray(0, byteOrderMark.length).equals(byteOrderMark)
     let at = hasMark ? byteOrderMark.length : 0
     while (at < bytes.length) {
@@ -204,8 +206,6 @@ class CommandParser {
     const end = bytes.indexOf(lineFeed, from)
     if (end === -1 && !isEnd) return undefined
     const line = bytes.subarray(from, end === -1 ? bytes.length : end)
-    // In UTF-16, the first letter of a command has a zero.
-    if (this.#line === 1 && line.subarray(0, 4).includes(0)) throw wrongEncoding(this.#reading, 1)
     const found = splitWords(line)
     if (found === undefined) throw this.#fault('a quote is not closed, or text follows it without a space')
     words.push(...found)

@@ -133,5 +133,6 @@ function formatOf(file: string, head: Buffer, isFromRedis: boolean, encoding?: s
   if (/^\s*[{[]/.test(text)) return 'json'
   if (/^\*\d+\r\n\$|^\s*(SET|MSET|SETEX|PSETEX|SETNX|DEL|SELECT \d+)\b/i.test(text)) return 'redis'
   if (/^"?sep=|^[^\n]*[,;\t|]/.test(text)) return 'csv'
-  throw exit(exitCodes.usage, `${file} ends in neither .jsonl nor .csv: say which it is with --format.`)
+  const advice = 'say which it is with --format. If it is not UTF-8, name its encoding with --encoding'
+  throw exit(exitCodes.usage, `${file} ends in neither .jsonl nor .csv: ${advice}.`)
 }

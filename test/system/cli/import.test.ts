@@ -88,7 +88,7 @@ describe('the command', () => {
     ])
     expect([kind.code, kind.stderr]).toEqual([
       2,
-      `${join(directory.path, 'a.txt')} ends in neither .jsonl nor .csv: say which it is with --format.\n`
+      `${join(directory.path, 'a.txt')} ends in neither .jsonl nor .csv: say which it is with --format. If it is not UTF-8, name its encoding with --encoding.\n`
     ])
     expect([stdin.code, stdin.stderr]).toEqual([2, 'Say what comes from stdin: --format jsonl or --format csv.\n'])
     expect([missing.code, missing.stderr]).toEqual([2, `There is no such file: ${join(directory.path, 'no.jsonl')}.\n`])

@@ -45,6 +45,11 @@ describe('a text is read', () => {
   ])('with the characters of %s', async (encoding, value, expected) => {
     expect(pairsOf(await read('csv', [bytes('key,value\nb,'), value], { encoding }))).toEqual([['b', expected]])
   })
+
+  test('whose first key begins with a zero, as an export sorts it', async () => {
+    for (const chunks of splitsOf(bytes('key,value\n\0a,1\n')))
+      expect(pairsOf(await read('csv', chunks))).toEqual([['\0a', '1']])
+  })
 })
 
 describe('a text is refused', () => {

@@ -52,7 +52,7 @@ test('a file may begin with the mark of UTF-8', async () => {
     expect(await read([whole.subarray(0, cut), whole.subarray(cut)])).toEqual(['1 SET a \xc3\xa9'])
 })
 
-test.each(['\ufeffSET a "é"\r\n', 'SET a é\r\n'])(
+test.each(['\ufeffSET a "é"\r\n', 'SET a é\r\n', '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$2\r\né\r\n'])(
   '%j in UTF-16 needs --encoding, and is sent as UTF-8',
   async (text) => {
     const bytes = Buffer.from(text, 'utf16le')
