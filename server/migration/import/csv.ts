@@ -29,8 +29,8 @@ export interface CsvFormat {
 type Fault = (line: number, what: string) => Exit
 
 const incomplete = -1
-/** Bounds the memory if a quote is never closed. It is half of the longest string of V8. */
-const rowLengthMax = 2 ** 28
+/** A row whose quote is never closed reaches this. One more chunk still fits into the longest string of V8. */
+const rowLengthMax = 2 ** 29 - 2 ** 20
 
 export class CsvParser {
   readonly #format: CsvFormat
@@ -76,8 +76,7 @@ export class CsvParser {
     }
     this.#text = this.#text.slice(at)
     if (this.#text.length > rowLengthMax) {
-      const advice = 'Close its quote, or import so long a value from JSON lines'
-      throw this.#fault(this.#line, `this row has more than ${rowLengthMax} characters. ${advice}`)
+      throw this.#fault(this.#line, `this row has more than ${rowLengthMax} characters. Close its quote, or shorten it`)
     }
     this.#parsesFrom = Math.min(this.#text.length * 2, rowLengthMax + 1)
   }

@@ -66,13 +66,13 @@ describe('rows and cells', () => {
     expect(await csv(text)).toEqual(typeof said === 'string' ? said : expect.stringMatching(said))
   })
 
-  test('an open quote does not take the rest of a large file into memory', () => {
+  test('an open quote in a large file is refused just before the row exceeds the longest string', () => {
     const parser = new CsvParser({ separator: ',' }, 1, (line, what) => badLine('file', line, what))
     expect([...parser.push('a,1\nb,"2\n')]).toHaveLength(1)
-    const mebibyte = 'c,3\n'.repeat(2 ** 18)
-    for (let i = 0; i < 255; i++) expect([...parser.push(mebibyte)]).toEqual([])
-    expect(() => [...parser.push(mebibyte)]).toThrow(
-      /^file:2: this row has more than 268435456 characters. Close its quote/
+    const mebibytes = (count: number): string => 'c,3\n'.repeat(count * 2 ** 18)
+    expect([...parser.push(mebibytes(257))]).toEqual([])
+    expect(() => [...parser.push(mebibytes(254))]).toThrow(
+      /^file:2: this row has more than 535822336 characters. Close its quote/
     )
   })
 
