@@ -11,7 +11,7 @@ export const delCommand = (): Command =>
     .argument('<key>')
     .addHelpText('after', examples('varve del hello', 'varve del hello --json'))
     .action((key: string, flags: ClientFlags) =>
-      withOwner(flags, key, async (client) => {
+      withOwner(flags, async (client) => {
         await writeDirectly(client, 'DEL', key)
         if (flags.json) printJson({ ok: true, key })
         else print('OK')

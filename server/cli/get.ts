@@ -3,8 +3,8 @@ import { Command } from 'commander'
 import { nounOf } from '../base/protocol/type-names.ts'
 import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
 import { bytesIn } from '../tooling/connection/replies.ts'
-import { withOwner } from '../tooling/connection/shard-routing.ts'
-import { isReplyError, type Wire } from '../tooling/connection/wire.ts'
+import { type Caller, withOwner } from '../tooling/connection/shard-routing.ts'
+import { isReplyError } from '../tooling/connection/wire.ts'
 import { exit, exitCodes } from '../tooling/terminal/exit.ts'
 import { examples, print, printJson } from '../tooling/terminal/output.ts'
 
@@ -14,7 +14,7 @@ export const getCommand = (): Command =>
     .argument('<key>')
     .addHelpText('after', examples('varve get hello', 'varve get hello --json', 'varve get hello || echo none'))
     .action((key: string, flags: ClientFlags) =>
-      withOwner(flags, key, async (client) => {
+      withOwner(flags, async (client) => {
         const value = bytesIn(await client.call('GET', key).catch((error: unknown) => explain(error, client, key)))
         if (flags.json) printJson(value === undefined ? { key, found: false } : { key, found: true, value: `${value}` })
         else if (value !== undefined) print(value)
@@ -32,9 +32,9 @@ const readers: Readonly<Record<string, string>> = {
   stream: 'XRANGE'
 }
 
-async function explain(error: unknown, wire: Wire, key: string): Promise<never> {
+async function explain(error: unknown, caller: Caller, key: string): Promise<never> {
   if (!isReplyError(error) || error.word !== 'WRONGTYPE') throw error
-  const type = String(await wire.call('TYPE', key).catch(() => ''))
+  const type = String(await caller.call('TYPE', key).catch(() => ''))
   if (readers[type] === undefined) throw error
   const advice = `Read it with ${readers[type]} in "varve shell", or with "varve export - --prefix".`
   throw exit(exitCodes.failed, `The key ${key} holds a ${nounOf(type)}, not a string. ${advice}`)

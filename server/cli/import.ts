@@ -248,7 +248,7 @@ async function withTarget(
     return await withServerOrShards(
       login,
       (wire) => use(new ServerTarget(wire, flags.db), listIndexes),
-      (shards, map) => use(new ShardsTarget(map, shards), listIndexes)
+      (shards) => use(new ShardsTarget(shards), listIndexes)
     )
   }
   if (input.noun === 'commands') throw exit(exitCodes.usage, 'Redis commands are sent to a server: leave out --dir.')

@@ -1,6 +1,6 @@
 // `varve scan`: prints the entries of a key range in key order.
 import { Command } from 'commander'
-import { addClientFlags, type ClientFlags } from '../tooling/connection/address.ts'
+import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../tooling/connection/address.ts'
 import { summaryOf } from '../tooling/connection/collections.ts'
 import {
   jsonEntry,
@@ -12,7 +12,8 @@ import {
   rangeOptions,
   stringsIn
 } from '../tooling/connection/range.ts'
-import { withRouter } from '../tooling/connection/shard-routing.ts'
+import { type AskPage, withPages } from '../tooling/connection/shard-routing.ts'
+import type { Wire } from '../tooling/connection/wire.ts'
 import { examples, plural, print, say, wrote } from '../tooling/terminal/output.ts'
 
 interface ScanFlags extends ClientFlags, RangeFlags {
@@ -38,23 +39,26 @@ export function scanCommand(): Command {
       )
     )
   for (const option of rangeOptions()) command.addOption(option)
-  return command.action((flags: ScanFlags) =>
-    withRouter(flags, async (client, router) => {
-      const keysOnly = flags.keysOnly === true
-      const read = (range: KeyRange) => pagesOf(client, range, keysOnly ? 'keys' : 'values', [], router?.page)
-      let skipped = 0
-      const pages = flags.collections ? read(rangeOf(flags)) : stringsIn(rangeOf(flags), read, () => skipped++)
-      for await (const page of pages) {
-        const lines = page.map((entry) => {
-          if (flags.json) return jsonEntry(entry)
-          const key = printable(entry.key)
-          if (entry.collection !== undefined && !keysOnly) return `${key}\t(${summaryOf(entry.collection)})`
-          return entry.value === undefined ? key : `${key}\t${printable(entry.value)}`
-        })
-        print(lines.join('\n'))
-        await wrote(process.stdout)
-      }
-      if (skipped > 0) say(`Skipped ${plural(skipped, 'collection')}. Add --collections to list all keys.`)
+  return command.action(async (flags: ScanFlags) => {
+    const target = await targetOf(flags)
+    await withTarget(target, (wire) => withPages(wire, target, (askPage) => scan(wire, askPage, flags)))
+  })
+}
+
+async function scan(wire: Wire, askPage: AskPage, flags: ScanFlags): Promise<void> {
+  const keysOnly = flags.keysOnly === true
+  const read = (range: KeyRange) => pagesOf(wire, range, keysOnly ? 'keys' : 'values', [], askPage)
+  let skipped = 0
+  const pages = flags.collections ? read(rangeOf(flags)) : stringsIn(rangeOf(flags), read, () => skipped++)
+  for await (const page of pages) {
+    const lines = page.map((entry) => {
+      if (flags.json) return jsonEntry(entry)
+      const key = printable(entry.key)
+      if (entry.collection !== undefined && !keysOnly) return `${key}\t(${summaryOf(entry.collection)})`
+      return entry.value === undefined ? key : `${key}\t${printable(entry.value)}`
     })
-  )
+    print(lines.join('\n'))
+    await wrote(process.stdout)
+  }
+  if (skipped > 0) say(`Skipped ${plural(skipped, 'collection')}. Add --collections to list all keys.`)
 }

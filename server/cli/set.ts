@@ -28,7 +28,7 @@ export const setCommand = (): Command =>
       )
     )
     .action((key: string, value: string, flags: SetFlags) =>
-      withOwner(flags, key, async (client) => {
+      withOwner(flags, async (client) => {
         await writeDirectly(client, 'SET', key, value, ...(flags.ttl === undefined ? [] : ['PX', flags.ttl]))
         if (flags.json) printJson({ ok: true, key })
         else print('OK')

@@ -26,6 +26,8 @@ export class Call {
   isInDoubt = false
   /** The write needs no session to be sent again. */
   isIdempotent = false
+  /** The replies before its own. Those of a transaction answer MULTI and its commands. */
+  queuedCount = 0
   /** The request changes nothing, so it can be sent again when its reply is lost. */
   readonly isRead: boolean
   readonly promise: Promise<ReplyValue>

@@ -1,7 +1,7 @@
 // Connection: one socket of a client to a server, after its handshake.
 
 import type { Socket } from 'node:net'
-import { onAbort } from '../../lib/internal/base.ts'
+import { noBytes, onAbort } from '../../lib/internal/base.ts'
 import { lookupCause } from '../../lib/internal/names.ts'
 import { endpointText } from '../base/net/addresses.ts'
 import { withKeepAlive } from '../base/net/keep-alive.ts'
@@ -28,6 +28,9 @@ export interface ConnectionEvents {
 /** Time limit for the server to close its side after this side was closed. */
 const lingerMs = 1_000
 
+/** Takes the place of MULTI and of each command of a transaction, whose call has all the bytes. */
+const queued = new Call(noBytes, false)
+
 const shardErrors: ReadonlySet<string> = new Set(['MOVED', 'TRYAGAIN', 'CROSSSLOT'])
 
 /**
@@ -50,6 +53,8 @@ export class Connection {
   #shardId = unshardedId
   /** A repeated HELLO, which tells whether the server has become a shard, and the replies that wait for it. */
   #probe: { readonly hello: Call; readonly held: (readonly [Call, ReplyValue])[] } | undefined
+  /** The first refusal within the transaction that is being answered. It says more than EXECABORT. */
+  #refusal: ReplyError | undefined
   /** Number of the requests without a reply that are not reads. */
   unansweredWrites = 0
   /** A server without RESP3 has no client sessions either. */
@@ -90,6 +95,7 @@ export class Connection {
     try {
       await connection.#connected()
       await connection.#shakeHands()
+      if (settings.database) await connection.#select(settings.database)
       if (connection.#end !== undefined) throw connection.#end
       if (settings.shard !== undefined && settings.shard.id !== connection.#shardId)
         throw unreachable(target, 'it does not belong to the shard that the map names')
@@ -145,6 +151,7 @@ export class Connection {
   send(call: Call): void {
     call.state = 'sent'
     if (!call.isRead) this.unansweredWrites++
+    for (let left = call.queuedCount; left > 0; left--) this.#channel.send(queued)
     this.#channel.send(call)
   }
 
@@ -197,6 +204,11 @@ export class Connection {
     if (name !== '') await this.#ask(['CLIENT', 'SETNAME', name])
   }
 
+  async #select(database: number): Promise<void> {
+    const reply = await this.#ask(['SELECT', database])
+    if (reply instanceof ReplyError) throw errorOfReply(reply)
+  }
+
   /** Sends a request of the handshake. The promise resolves with the reply, even if that is an error. */
   #ask(args: readonly RequestArgument[]): Promise<ReplyValue> {
     const call = new Call(encodeRequest(args), false)
@@ -213,7 +225,13 @@ export class Connection {
     if (this.isSharded) this.#settings.onShard?.(this.#shardId, this.#target)
   }
 
-  #receive(call: Call, reply: ReplyValue): void {
+  #receive(call: Call, received: ReplyValue): void {
+    if (call === queued) {
+      if (received instanceof ReplyError) this.#refusal ??= received
+      return
+    }
+    const reply = this.#refusal ?? received
+    this.#refusal = undefined
     if (call === this.#probe?.hello) {
       this.#greetedBy(reply)
       this.#endProbe()
@@ -240,7 +258,7 @@ export class Connection {
   #finish(sent: readonly Call[], reason: EndReason): void {
     // The replies that are held cannot be interpreted, so they count as lost.
     const { hello, held = [] } = this.#probe ?? {}
-    const unanswered = [...held.map(([call]) => call), ...sent.filter((call) => call !== hello)]
+    const unanswered = [...held.map(([call]) => call), ...sent.filter((call) => call !== hello && call !== queued)]
     const error = clientErrorOf(reason, this.#target)
     this.#end = error
     if (this.#events === undefined) for (const call of unanswered) call.reject(error)
@@ -257,5 +275,10 @@ function clientErrorOf(reason: EndReason, target: Target): ClientError {
 }
 
 export function unreachable(target: Target, why: string, cause?: unknown): ClientError {
-  return new ClientError('UNREACHABLE', `No connection to ${endpointText(target)}: ${why}.`, { cause })
+  const error = new ClientError('UNREACHABLE', `No connection to ${endpointText(target)}: ${why}.`, { cause })
+  failedTargets.set(error, target)
+  return error
 }
+
+/** The server of each error of `unreachable`. It is no property of the error, because its TLS options have secrets. */
+export const failedTargets = new WeakMap<Error, Target>()

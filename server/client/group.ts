@@ -12,6 +12,8 @@ import { Waits } from './waits.ts'
 export interface RoutedRequest {
   readonly args: readonly RequestArgument[]
   readonly bytes: Buffer
+  /** Above 0 if `bytes` is a transaction (see `Call`), which has no session. `args` is then its first command. */
+  readonly queuedCount?: number
   readonly isRead: boolean
   /** It goes to the leader as a whole, even if it is a read. */
   readonly needsLeader: boolean
@@ -54,7 +56,8 @@ export class ServerGroup {
     return this.leader.openConnections + (this.#follower?.openConnections ?? 0)
   }
 
-  send({ args, bytes, isRead, needsLeader }: RoutedRequest, given: CallOptions): Promise<ReplyValue> {
+  send({ args, bytes, isRead, needsLeader, queuedCount }: RoutedRequest, given: CallOptions): Promise<ReplyValue> {
+    if (queuedCount) return this.leader.submit(bytes, false, { ...given, queuedCount })
     const options = isRead && queryCommands.has(args[0]) ? { ...given, isStoppable: true } : given
     const follower = needsLeader ? undefined : this.#follower
     // Only the connection of an unanswered write shows that write to a read.

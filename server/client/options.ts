@@ -98,6 +98,12 @@ export interface Settings {
   readonly queueBytesMax: number
   readonly valueBytesMax: number
   readonly environment: Environment
+  /** The database that each connection selects. Only the command line sets it. */
+  readonly database?: number | undefined
+  /** Calls do not wait while all members of their shard are down. Only the command line sets it. */
+  readonly failsWhenDown?: boolean
+  /** Calls wait at least this long for an election. Only the command line sets it. */
+  readonly leaderWaitMs?: number
   /** Set for the connections to one shard. */
   readonly shard?: ShardPlace
   /** Is called when a server says that it belongs to a shard. */

@@ -31,6 +31,8 @@ interface PoolEntry {
 interface SubmitOptions extends CallOptions {
   /** @see Call */
   readonly isIdempotent?: boolean
+  /** @see Call */
+  readonly queuedCount?: number
   /** A read that may take long, and that the server stops when its connection closes. */
   readonly isStoppable?: boolean
 }
@@ -168,6 +170,7 @@ export class Pool {
     call.window = window
     call.remake = remake
     call.isIdempotent = options.isIdempotent === true
+    call.queuedCount = options.queuedCount ?? 0
     call.order = ++this.#lastOrder
     this.#limit(call, options)
     const connection = this.#waiting.isEmpty ? this.#choose(call) : undefined
@@ -457,7 +460,8 @@ export class Pool {
     this.#failures++
     this.#settings.shard?.onFailure()
     // Retrying does not correct a wrong password.
-    if (error.code === 'DENIED' && this.openConnections === 0) this.#rejectWaiting(error)
+    const isFinal = error.code === 'DENIED' || (this.#settings.failsWhenDown === true && this.isDown)
+    if (isFinal && this.openConnections === 0) this.#rejectWaiting(error)
   }
 
   #pause(entry: PoolEntry): Promise<unknown> {

@@ -299,7 +299,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...tooling('terminal local')
   ],
   'server/migration/export': forTransfers,
-  'server/migration/import': [...forTransfers, ...internal('json'), ...server('migration/export')],
+  'server/migration/import': [...forTransfers, ...internal('json'), ...server('client migration/export')],
   'server/cli': [
     'lib',
     ...internal('base collections client indexes member tools'),

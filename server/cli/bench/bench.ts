@@ -3,8 +3,10 @@
 import { Command, InvalidArgumentError } from 'commander'
 import { noBytes, prefixEnd } from '../../../lib/internal/base.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
+import { rangeOf } from '../../base/topology/shards/map.ts'
+import { slotOf } from '../../base/topology/slots.ts'
 import { addClientFlags, type ClientFlags, targetOf } from '../../tooling/connection/address.ts'
-import { ShardRouter } from '../../tooling/connection/shard-routing.ts'
+import { atLeaderOf, mapAt, shardsByName } from '../../tooling/connection/shards.ts'
 import { type Target, Wire } from '../../tooling/connection/wire.ts'
 import { connectionExit } from '../../tooling/terminal/exit.ts'
 import { examples, print, printJson, say } from '../../tooling/terminal/output.ts'
@@ -88,22 +90,18 @@ async function fill(wire: Wire, share: Share, size: number): Promise<Share> {
 /** Adds each share to the list once it has keys. */
 async function fillShares(server: Target, { keys, size }: BenchFlags, shares: Share[]): Promise<void> {
   await using wire = await Wire.connect(server)
-  await using router = await ShardRouter.at(wire, server)
-  if (router === undefined) {
+  const map = (await mapAt(wire))?.map
+  if (map === undefined) {
     shares.push(await fill(wire, { target: server, start: prefix, keys }, size))
     return
   }
-  const tagged = (id: string): string => {
-    for (let tag = 0; ; tag++) if (router.ownerIdOf(String(tag)) === id) return `${prefix}{${tag}}`
-  }
-  const starts = router.owners.map(({ id }) => tagged(id))
-  for (const start of starts) {
-    const share = { start, keys: Math.ceil(keys / starts.length) }
+  const owners = shardsByName(map).filter(({ id }) => map.ranges.some(({ shardId }) => shardId === id))
+  for (const shard of owners) {
+    let tag = 0
+    while (rangeOf(map.ranges, slotOf(Buffer.from(String(tag))))?.shardId !== shard.id) tag++
+    const share = { start: `${prefix}{${tag}}`, keys: Math.ceil(keys / owners.length) }
     shares.push(
-      await router.use(
-        () => router.ownerIdOf(start),
-        (owner, target) => fill(owner, { ...share, target }, size)
-      )
+      await atLeaderOf(shard, server, (leader) => fill(leader.wire, { ...share, target: leader.target }, size))
     )
   }
 }

@@ -13,9 +13,9 @@ import {
 import { withTarget } from '../../tooling/connection/address.ts'
 import { Leader } from '../../tooling/connection/leader.ts'
 import { textIn } from '../../tooling/connection/replies.ts'
-import { isTemporary, retry, temporaryExit } from '../../tooling/connection/retry.ts'
-import { type Membership, ShardRouter } from '../../tooling/connection/shard-routing.ts'
+import { isConnectionLost, isTemporary, retry, temporaryExit } from '../../tooling/connection/retry.ts'
 import { copyUsersAndFunctions } from '../../tooling/connection/shard-settings.ts'
+import { connectToFirst, targetOfMember } from '../../tooling/connection/shards.ts'
 import { isReplyError, type Target, Wire } from '../../tooling/connection/wire.ts'
 import { capital, codeOf, connectionExit, exit, exitCodes } from '../../tooling/terminal/exit.ts'
 import { say } from '../../tooling/terminal/output.ts'
@@ -42,8 +42,6 @@ function rethrow(error: unknown): never {
   if (!isReplyError(error)) throw error
   const message = capital(error.message)
   if (isTemporary(error, { isIdempotent: true })) throw temporaryExit(message)
-  if (message.startsWith('Unknown command'))
-    throw exit(exitCodes.failed, 'The server is too old for shards. Upgrade it.')
   throw error.word === 'ERR' ? exit(exitCodes.failed, message) : error
 }
 
@@ -83,25 +81,25 @@ export const joinCluster = (group: Leader, joinRequest: JoinRequest, waitMs: num
 export const copySettings = (source: Leader, group: Leader, waitMs: number): Promise<void> =>
   persist(waitMs, () => source.use((from) => group.use((to) => copyUsersAndFunctions(from, to).catch(rethrow))))
 
+/** A member's answer to VARVE.SHARDS MAP. */
+interface Membership {
+  readonly ownId: string
+  readonly map: ShardMap
+}
+
 export class ShardedCluster {
   /** The server of the flags belongs to a removed shard, so the requests go to another one. */
   readonly isRemoved: boolean
-  readonly #router: ShardRouter
+  /** The member that has answered last, and its map. */
+  target: Target
+  map: ShardMap
   readonly #waitMs: number
 
   private constructor(target: Target, { map, ownId }: Membership, waitMs: number) {
     this.isRemoved = map.removedIds.includes(ownId)
-    this.#router = new ShardRouter(target, map)
+    this.target = target
+    this.map = map
     this.#waitMs = waitMs
-  }
-
-  /** The member that has answered last. */
-  get target(): Target {
-    return this.#router.server
-  }
-
-  get map(): ShardMap {
-    return this.#router.map
   }
 
   /** Undefined if the server belongs to none. */
@@ -129,9 +127,35 @@ export class ShardedCluster {
   }
 
   #ask<Result>(word: string, argument?: object): Promise<Result | undefined> {
-    const askMap = (wire: Wire) => request<Membership>(wire, 'MAP')
-    return persist(this.#waitMs, () =>
-      this.#router.atAnyMember(askMap, (wire) => request<Result>(wire, word, argument))
-    )
+    return persist(this.#waitMs, () => this.#atAnyMember((wire) => request<Result>(wire, word, argument)))
+  }
+
+  /** Runs idempotent work at the first member of any shard that answers. */
+  async #atAnyMember<T>(work: (wire: Wire) => Promise<T>): Promise<T> {
+    const members = this.map.shards.flatMap((shard) => shard.members)
+    const greet = async (wire: Wire): Promise<ShardMap> => {
+      const found = await request<Membership>(wire, 'MAP')
+      if (found?.map.id === this.map.id && !found.map.removedIds.includes(found.ownId)) return found.map
+      throw exit(
+        exitCodes.connection,
+        'The server was removed from the sharded cluster. Name a member of another shard.'
+      )
+    }
+    const left = [this.target, ...members.map((member) => targetOfMember(member, this.target))]
+    let failure: unknown
+    for (; left.length > 0; left.shift()) {
+      try {
+        const { target, wire, answer } = await connectToFirst(left, greet)
+        this.target = target
+        this.map = answer
+        return await work(wire)
+          .catch((error: unknown) => Promise.reject(connectionExit(error, target)))
+          .finally(() => wire.close())
+      } catch (error) {
+        if (!isConnectionLost(error)) throw error
+        failure ??= error
+      }
+    }
+    throw failure
   }
 }

@@ -2,7 +2,7 @@
 // a lost shard has to be removable, and the command line may not reach every shard.
 import type { Leader } from '../../tooling/connection/leader.ts'
 import { bytesIn, itemsIn, mapIn, pairsIn } from '../../tooling/connection/replies.ts'
-import { ShardRouter } from '../../tooling/connection/shard-routing.ts'
+import { atLeaderOf, inEachShard } from '../../tooling/connection/shards.ts'
 import type { Wire } from '../../tooling/connection/wire.ts'
 import { messageOf } from '../../tooling/terminal/exit.ts'
 import { say } from '../../tooling/terminal/output.ts'
@@ -50,8 +50,7 @@ async function settingsAt(wire: Wire): Promise<Settings> {
  * library, and copies no user, which would get access to further keys.
  */
 export async function handOverSettings(cluster: ShardedCluster, name: string, isDryRun: boolean): Promise<void> {
-  await using router = new ShardRouter(cluster.target, cluster.map)
-  const shards = (await router.inEach(settingsAt)).flatMap(([shard, outcome]) => {
+  const shards = (await inEachShard(cluster.target, cluster.map, settingsAt)).flatMap(([shard, outcome]) => {
     if (outcome.status === 'fulfilled') return { ...shard, ...outcome.value }
     say(`Warning: The functions and users of ${shard.name} could not be compared. ${messageOf(outcome.reason)}`)
     return []
@@ -66,11 +65,7 @@ export async function handOverSettings(cluster: ShardedCluster, name: string, is
         say(`Warning: ${subject} differs from that of ${other.name}, which stays. "varve function load" replaces it.`)
       if (present !== undefined) continue
       try {
-        if (!isDryRun)
-          await router.use(
-            () => other.id,
-            (wire) => wire.call('FUNCTION', 'LOAD', code)
-          )
+        if (!isDryRun) await atLeaderOf(other, cluster.target, ({ wire }) => wire.call('FUNCTION', 'LOAD', code))
         say(`${subject} ${isDryRun ? 'would be' : 'is'} copied to ${other.name}.`)
       } catch (error) {
         say(`Warning: ${subject} is not copied to ${other.name}. Use "varve function load". ${messageOf(error)}`)

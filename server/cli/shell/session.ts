@@ -9,8 +9,8 @@ import { hasTls } from '../../base/topology/shards/map.ts'
 import { targetOf } from '../../client/endpoints.ts'
 import { lineCommands } from '../../core/commands/line.ts'
 import { commands } from '../../core/commands/table.ts'
-import { callPage, printable } from '../../tooling/connection/range.ts'
-import { ShardRouter } from '../../tooling/connection/shard-routing.ts'
+import { printable } from '../../tooling/connection/range.ts'
+import { withPages } from '../../tooling/connection/shard-routing.ts'
 import { mapAt, targetOfMember } from '../../tooling/connection/shards.ts'
 import { isReplyError, type Target, type Wire } from '../../tooling/connection/wire.ts'
 import { codeOf, connectionExit, messageOf } from '../../tooling/terminal/exit.ts'
@@ -234,8 +234,8 @@ export class Shell {
     const start = Buffer.from(text)
     const wire = await this.connect()
     const words = [start, prefixEnd(start) ?? noBytes, 'KEYS', 'COUNT', completionsMax]
-    await using router = await ShardRouter.at(wire, { ...this.#target, database: this.#state.database })
-    const [, ...items] = await (router?.page(...words) ?? callPage(wire, ...words))
+    const server = { ...this.#target, database: this.#state.database }
+    const [, ...items] = await withPages(wire, server, (askPage) => askPage(...words))
     const keys = items.map((item): unknown => (Array.isArray(item) ? item[0] : item))
     return keys.flatMap((key) => (Buffer.isBuffer(key) && !/[\s"'\\]/.test(printable(key)) ? key.toString() : []))
   }

@@ -148,6 +148,7 @@ export class Directory {
 
   async close(): Promise<void> {
     this.#closed.abort()
+    this.#stopPolling?.()
     this.#wakeSignal.wake()
     await Promise.all([...this.#groups.values()].map((group) => group.close()))
   }
@@ -200,7 +201,7 @@ export class Directory {
     this.#asked.add(address)
     let pool: Pool | undefined
     try {
-      pool = await Pool.open({ ...this.#settings, targets: [target], poolSize: 1 })
+      pool = await Pool.open({ ...this.#settings, targets: [target], poolSize: 1, database: 0 })
       const map = mapIn(await pool.submit(mapRequest, true, { timeoutMs: connectTimeoutMs }))
       this.#failed.add(address)
       return this.#learn(map, () => this.#isSuccessor(target))

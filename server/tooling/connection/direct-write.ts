@@ -3,7 +3,7 @@ import { readOnlyText } from '../../base/protocol/not-executed.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { isReplyError, type Wire } from './wire.ts'
 
-export async function writeDirectly(wire: Wire, ...request: readonly RequestArgument[]): Promise<void> {
+export async function writeDirectly(wire: Pick<Wire, 'call'>, ...request: readonly RequestArgument[]): Promise<void> {
   // If this fails for a reason that matters, the write fails too.
   wire.call('CLIENT', 'CAPA', 'redirect').catch(() => undefined)
   try {

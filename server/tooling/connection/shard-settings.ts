@@ -2,10 +2,10 @@
 
 import { type Exit, exit, exitCodes, isExit } from '../terminal/exit.ts'
 import { print, printJson, say } from '../terminal/output.ts'
-import type { ClientFlags } from './address.ts'
+import { type ClientFlags, targetOf, withTarget } from './address.ts'
 import { changeAtAnyMember } from './leader.ts'
 import { bytesIn } from './replies.ts'
-import { withRouter } from './shard-routing.ts'
+import { inEachShard, mapAt } from './shards.ts'
 import type { Wire } from './wire.ts'
 
 interface Outcome<Result> {
@@ -15,10 +15,15 @@ interface Outcome<Result> {
   readonly error?: Exit
 }
 
-function atEachShard<Result>(flags: ClientFlags, work: (wire: Wire) => Promise<Result>): Promise<Outcome<Result>[]> {
-  return withRouter<Outcome<Result>[]>(flags, async (wire, router, target) => {
-    if (router === undefined) return [{ result: await changeAtAnyMember(wire, target, work) }]
-    return (await router.inEach(work)).map(([{ name }, outcome]) => {
+async function atEachShard<Result>(
+  flags: ClientFlags,
+  work: (wire: Wire) => Promise<Result>
+): Promise<Outcome<Result>[]> {
+  const target = await targetOf(flags)
+  return withTarget<Outcome<Result>[]>(target, async (wire) => {
+    const map = (await mapAt(wire))?.map
+    if (map === undefined) return [{ result: await changeAtAnyMember(wire, target, work) }]
+    return (await inEachShard(target, map, work)).map(([{ name }, outcome]) => {
       if (outcome.status === 'fulfilled') return { name, result: outcome.value }
       if (!isExit(outcome.reason)) throw outcome.reason
       return { name, error: outcome.reason }

@@ -10,15 +10,18 @@ import {
   shardOf
 } from '../../base/topology/shards/map.ts'
 import { parseMap, parseRanges } from '../../base/topology/shards/map-parser.ts'
-import { leaderFirst } from '../../base/topology/shards/route-table.ts'
+import { leaderFirst, RouteTable } from '../../base/topology/shards/route-table.ts'
 import { realClock } from '../../client/clock.ts'
 import { connectionExit, type Exit, exit, exitCodes } from '../terminal/exit.ts'
 import { type ClientFlags, targetOf, withTarget } from './address.ts'
 import { textIn } from './replies.ts'
+import { isTemporary, retry, temporaryExit } from './retry.ts'
 import { isReplyError, type Target, Wire } from './wire.ts'
 
 export interface ShardWire {
   readonly shard: Shard
+  /** The map that this member has told. */
+  readonly map: ShardMap
   readonly target: Target
   readonly wire: Wire
 }
@@ -118,8 +121,8 @@ export async function connectTo(shard: Shard, server: Target): Promise<ShardWire
   let fault: Exit | undefined
   for (const left = leaderFirst(shard).map((member) => targetOfMember(member, server)); left.length > 0; left.shift()) {
     try {
-      const { target, wire } = await connectToFirst(left, greet, leads)
-      return { shard, target, wire }
+      const { target, wire, answer } = await connectToFirst(left, greet, leads)
+      return { shard, map: answer, target, wire }
     } catch (error) {
       fault ??= error as Exit
     }
@@ -130,13 +133,51 @@ export async function connectTo(shard: Shard, server: Target): Promise<ShardWire
   throw exit(fault?.exitCode ?? exitCodes.connection, `The shard "${shard.name}" cannot be used. ${cause}`)
 }
 
+/** Does the work at the leader of a shard, and repeats it while a member refuses it because it does not lead. */
+export function atLeaderOf<T>(shard: Shard, server: Target, work: (member: ShardWire) => Promise<T>): Promise<T> {
+  let latest = shard
+  return retry({ timeoutMs: 15_000, pauseMs: 50 }, async () => {
+    const member = await connectTo(latest, server)
+    await using wire = member.wire
+    latest = shardOf(member.map, shard.id) ?? latest
+    // Without it, a former leader closes the connection instead of answering.
+    wire.call('CLIENT', 'CAPA', 'redirect').catch(() => undefined)
+    return await work(member).catch((error: unknown) => {
+      const fault = connectionExit(error, member.target)
+      throw isTemporary(error) ? temporaryExit(fault.message) : fault
+    })
+  })
+}
+
+export const shardsByName = ({ shards }: ShardMap): Shard[] => shards.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+
+/** Does the work in each shard, also in those that only the others know. A shard that fails does not stop the others. */
+export async function inEachShard<T>(
+  server: Target,
+  first: ShardMap,
+  work: (wire: Wire) => Promise<T>
+): Promise<[Shard, PromiseSettledResult<T>][]> {
+  const routes = new RouteTable(first)
+  const outcomes = new Map<string, PromiseSettledResult<T>>()
+  const visit = async (shard: Shard): Promise<void> => {
+    const done = atLeaderOf(shard, server, ({ map, wire }) => {
+      routes.learn(map)
+      return work(wire)
+    })
+    outcomes.set(shard.id, (await Promise.allSettled([done]))[0])
+  }
+  for (let left = first.shards; left.length > 0; left = routes.map.shards.filter(({ id }) => !outcomes.has(id)))
+    await Promise.all(left.map(visit))
+  return shardsByName(routes.map).map((shard) => [shard, outcomes.get(shard.id) as PromiseSettledResult<T>])
+}
+
 /** The shards are in the order of their names. */
 export async function withShards<T>(
   server: Target,
   map: ShardMap,
   use: (shards: readonly ShardWire[]) => Promise<T>
 ): Promise<T> {
-  const attempts = map.shards.toSorted((a, b) => (a.name < b.name ? -1 : 1)).map((shard) => connectTo(shard, server))
+  const attempts = shardsByName(map).map((shard) => connectTo(shard, server))
   const shards = (await Promise.allSettled(attempts)).flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
   try {
     return await use(await Promise.all(attempts))

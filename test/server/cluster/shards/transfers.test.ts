@@ -28,7 +28,7 @@ test('slots move after an import has read the map, between the snapshots of an e
   await withShards({ host: '127.0.0.1', port, password }, map, async (shards) => {
     const rules = ['on', `>${password}`, '~*', '-@all', '+set', '+page', '+select']
     for (const { wire } of shards) await wire.call('ACL', 'SETUSER', 'copier', ...rules)
-    const target = new ShardsTarget(map, shards)
+    const target = new ShardsTarget(shards)
     await site.move('a', 'b', upper)
     for (const key of keys.slice(50)) target.send({ line: 0, key, value: '123' })
     for (const [line, text] of [...'123'].entries())
