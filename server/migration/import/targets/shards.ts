@@ -119,7 +119,8 @@ export class ShardsTarget implements Target {
       this.#wake?.()
     }
     const options = { timeoutMs: windowMs * Math.ceil(this.#open.bytes / windowMax.bytes) }
-    const [order, startMs] = [++this.#lastOrder, performance.now()]
+    const order = ++this.#lastOrder
+    const startMs = performance.now()
     this.#queues()
       .submit({ args, bytes, queuedCount, isRead: false, needsLeader: true, key: undefined, options, order, startMs })
       .then(
