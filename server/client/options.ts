@@ -102,8 +102,6 @@ export interface Settings {
   readonly database?: number | undefined
   /** Calls do not wait while all members of their shard are down. Only the command line sets it. */
   readonly failsWhenDown?: boolean
-  /** Calls wait at least this long for an election. Only the command line sets it. */
-  readonly leaderWaitMs?: number
   /** Set for the connections to one shard. */
   readonly shard?: ShardPlace
   /** Is called when a server says that it belongs to a shard. */

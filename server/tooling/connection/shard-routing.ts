@@ -18,18 +18,19 @@ import { isReplyError, replyError, type Target, type Wire } from './wire.ts'
 /** What a Wire and a router have in common. */
 export type Caller = Pick<Wire, 'call'>
 
+/** The client waits about 35 s for an election. With a longer limit, the refusal of the server ends such a call. */
+const timeoutMs = 40_000
+
 /** The writes have no client sessions, so one that loses its reply fails, and is never sent again. */
-export function routingSettings(server: Target, leaderWaitMs: number): Settings {
-  const { host, port, socket, tls, user = 'default', password, database } = server
+export function routingSettings({ host, port, socket, tls, user = 'default', password, database }: Target): Settings {
   // The callers limit the bytes that are unanswered.
   const noLimit = Number.MAX_SAFE_INTEGER
   return {
-    ...settingsOf({ poolSize: 1, exactlyOnce: false, windowBytes: noLimit, queueBytesMax: noLimit }),
+    ...settingsOf({ poolSize: 1, exactlyOnce: false, timeoutMs, windowBytes: noLimit, queueBytesMax: noLimit }),
     targets: [{ host, port, socket, tls: socket === undefined ? tls : undefined }],
     user,
     password,
     database,
-    leaderWaitMs,
     failsWhenDown: true
   }
 }
@@ -49,7 +50,7 @@ export function faultOf(error: ClientError): Error {
 const rethrow = (error: ClientError): Promise<never> => Promise.reject(faultOf(error))
 
 async function withRouter<T>(server: Target, work: (router: Router) => Promise<T>): Promise<T> {
-  const router = await Router.open(routingSettings(server, 15_000)).catch(rethrow)
+  const router = await Router.open(routingSettings(server)).catch(rethrow)
   try {
     return await work(router)
   } catch (error) {

@@ -19,8 +19,7 @@ import type { Failure, Target } from './target.ts'
 /** With more unanswered writes, the garbage collector takes noticeably more time. */
 const windowMax = { writes: 2_048, bytes: 4 * 2 ** 20 } as const
 /** The time limit of a write, for each window of bytes that it takes or waits for. */
-const windowMs = 90_000
-const leaderWaitMs = 60_000
+const windowMs = 60_000
 
 export class ShardsTarget implements Target {
   stored = 0
@@ -95,7 +94,7 @@ export class ShardsTarget implements Target {
     let routing = this.#routings[this.#database]
     if (routing === undefined) {
       const { shard, target } = this.#shards[0] as ShardWire
-      const settings = routingSettings({ ...target, database: this.#database }, leaderWaitMs)
+      const settings = routingSettings({ ...target, database: this.#database })
       const directory = new Directory(settings, shard.id, settings.targets[0] as Endpoint)
       routing = { directory, queues: new SlotQueues(settings, directory) }
       this.#routings[this.#database] = routing

@@ -1,5 +1,6 @@
 // The import and the commands for keys, with the routing of the client.
 import { expect, test } from 'vitest'
+import { leaderOf } from '../../../../server/base/topology/view.ts'
 import type { Item } from '../../../../server/migration/import/read.ts'
 import { ShardsTarget } from '../../../../server/migration/import/targets/shards.ts'
 import { withShards } from '../../../../server/tooling/connection/shards.ts'
@@ -100,4 +101,21 @@ test('a shard that is down fails its own keys, with the exit code of a connectio
   for (const words of [['get', 'a'], ['set', 'a', '1'], ['scan']])
     expect(await varve(...words)).toMatchObject({ code: 3, stderr: down })
   expect(await varve('get', 'b')).toMatchObject({ code: 0, stdout: '1\n' })
+})
+
+test('an import waits for an election', async () => {
+  const site = await ServedShards.start({ a: 1, b: 2 })
+  await site.move('a', 'b', upper)
+  const [first, second] = [site.member('b', 1), site.member('b', 2)]
+  await first.stop()
+  await until(() => leaderOf(second.view) === undefined)
+  await using wire = await Wire.connect({ host, port: second.port })
+  const refusals = async (): Promise<number> =>
+    Number(/errorstat_NO_LEADER:count=(\d+)/.exec(String(await wire.call('INFO', 'errorstats')))?.[1])
+  let hasEnded = false
+  const args = ['import', '-', '--format', 'redis', '--port', String(site.member('a').port)]
+  const imported = run(args, { input: 'INCR a\n' }).finally(() => (hasEnded = true))
+  await until(async () => hasEnded || (await refusals()) > 0)
+  await first.start()
+  expect(await imported).toMatchObject({ code: 0 })
 })
