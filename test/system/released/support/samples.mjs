@@ -98,7 +98,8 @@ export async function writeSamples(call, release, prefix) {
   await Promise.all(requestsOf('writes', release, prefix).map(({ args }) => call(args)))
 }
 
-const textOf = (reply) => (Array.isArray(reply) || reply instanceof Map ? [...reply].map(textOf).join() : String(reply))
+export const textOf = (reply) =>
+  Array.isArray(reply) || reply instanceof Map ? [...reply].map(textOf).join() : String(reply)
 
 /** Each read with its reply as text. The result is the same for each prefix. */
 export async function readSamples(call, release, prefix) {

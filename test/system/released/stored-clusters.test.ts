@@ -1,0 +1,80 @@
+// A stopped cluster of each release starts whole in this version, on other ports. test/fixtures/members.mjs says what it holds.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { releaseOf, releases } from '../../../scripts/support/releases.mjs'
+import { run as varve } from '../../server/cli/support/in-process.ts'
+import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
+import { type Exchange, repeatAt, repliesAt, storedNames, unpackStored } from './support/stored.ts'
+
+const password = 'secret'
+const patiently = { timeout: 60_000, interval: 100 }
+
+const asAdmin = ({ port }: Node) => ({ port, password })
+const versionIn = (directory: string): number =>
+  JSON.parse(readFileSync(join(directory, 'cluster.json'), 'utf8')).formatVersion
+
+/** The release that has founded the cluster of an archive. */
+const founderOf = (name: string) => releaseOf(name.split('-')[1] as string)
+
+/** Each user may read the keys of its copy, and nothing else. */
+async function expectUsers({ port }: Node): Promise<void> {
+  const refused = expect.stringContaining('no permissions')
+  for (const prefix of ['in_tables_', 'in_log_']) {
+    const replies = () =>
+      repliesAt({ port, user: `${prefix}user`, password }, `GET ${prefix}b`, 'GET step', `DEL ${prefix}b`)
+    await expect.poll(replies, patiently).toEqual(['expires', refused, refused])
+  }
+}
+
+async function expectWhole(cluster: ClusterProcesses, replies: readonly Exchange[]): Promise<void> {
+  for (const node of cluster.nodes) {
+    await expect.poll(() => repeatAt(asAdmin(node), replies), patiently).toEqual(replies)
+    await expectUsers(node)
+  }
+}
+
+/** The key is in a database that the archive does not use, so the recorded replies still hold. */
+async function expectWritable(cluster: ClusterProcesses, value: string): Promise<void> {
+  const write = async () => repliesAt(asAdmin(await cluster.leader()), 'SELECT 5', `SET new ${value}`)
+  await expect.poll(write, patiently).toEqual(['OK', 'OK'])
+  await expectWritten(cluster, value)
+}
+
+async function expectWritten(cluster: ClusterProcesses, value: string): Promise<void> {
+  for (const node of cluster.nodes)
+    await expect.poll(() => repliesAt(asAdmin(node), 'SELECT 5', 'GET new'), patiently).toEqual(['OK', value])
+}
+
+async function restartAll(cluster: ClusterProcesses, program?: string): Promise<void> {
+  await Promise.all(cluster.nodes.map((node) => cluster.kill(node)))
+  await Promise.all(cluster.nodes.map((node) => cluster.restart(node, program)))
+}
+
+async function startStored(name: string): Promise<{ cluster: ClusterProcesses; replies: Exchange[] }> {
+  const { directory, replies } = unpackStored(name)
+  const directoryOf = (id: number): string => join(directory, `data${id}`)
+  expect([1, 2, 3].map(directoryOf).map(versionIn)).toEqual(Array(3).fill(founderOf(name).clusterVersion))
+  return { cluster: await ClusterProcesses.start({ directoryOf, login: { username: 'default', password } }), replies }
+}
+
+test('each release has a stored cluster', () => {
+  expect(storedNames('cluster')).toEqual(expect.arrayContaining(releases.map(({ version }) => `cluster-${version}`)))
+})
+
+test.each(storedNames('cluster'))('%s is whole on every member, takes writes, and restarts', async (name) => {
+  const started = await startStored(name)
+  await using cluster = started.cluster
+  await expectWhole(cluster, started.replies)
+  await expectWritable(cluster, 'first')
+
+  await restartAll(cluster)
+  await expectWritten(cluster, 'first')
+  await expectWhole(cluster, started.replies)
+  await expectWritable(cluster, 'second')
+  const verify = async () =>
+    varve(['cluster', 'verify', '--port', String((await cluster.leader()).port), '--user', 'default'], {
+      env: { VARVE_PASSWORD: password }
+    })
+  await expect.poll(async () => (await verify()).stdout, patiently).toContain('all 3 members hold the same data')
+})
