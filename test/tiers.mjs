@@ -69,12 +69,13 @@ export const longOnly = `long/
   system/library/campaigns/encrypted/repair system/library/campaigns/encrypted/short-writes
   system/library/fake-timers system/library/metamorphic system/library/open-close system/library/real-input
   system/library/release-orders system/library/sharing
-  system/older-releases/
   system/operations/archive system/operations/dashboard system/operations/procedures system/operations/shards
   system/processes/commands
   system/project/benchmarks system/project/dist system/project/examples system/project/published-types
   system/project/scripts
   system/redis/aof system/redis/dump system/redis/export system/redis/field-expiry system/redis/live system/redis/round-trip
+  system/released/format-6 system/released/format-6-cluster system/released/freed-space
+  system/released/import-upgrade system/released/shared-archive
   system/server/additions-like-redis system/server/collection-features system/server/console-overview
   system/shards/clients system/shards/command-line system/shards/copies system/shards/disk-snapshots
   system/shards/index-clients system/shards/indexes system/shards/links system/shards/local system/shards/operations
@@ -126,7 +127,7 @@ export const longParts = {
   'request-shapes': { tests: 'system/server/request-shapes' },
   clients: { tests: 'system/clients/ system/redis/ system/server/' },
   operations: { tests: 'system/operations/' },
-  upgrades: { tests: 'system/released/ system/older-releases/', programs: ['scripts/releases.mjs --all'] },
+  upgrades: { tests: 'system/released/', programs: ['scripts/releases.mjs'] },
   benchmarks: { tests: 'system/project/benchmarks' },
   // These benchmarks limit only bytes, descriptors and threads, so they need no idle machine.
   resources: { programs: ['bench/run.mjs amplification', 'bench/run.mjs databases', 'bench/run.mjs descriptors'] },
@@ -171,7 +172,7 @@ export const releaseCheck = {
     system/library/disk-full system/library/failing-sync system/library/file-systems system/library/full-queue
     system/library/power-cut system/library/refused-calls system/processes/accounts`,
   /** These files take minutes, so they start before the others of their kind. */
-  slow: `system/operations/alerts system/operations/archive system/project/benchmarks system/released/rolling-upgrade
+  slow: `system/operations/alerts system/operations/archive system/project/benchmarks
     system/released/shards-upgrade system/library/metamorphic long/library-mutants long/production-mutants
     lib/campaigns/lifetimes`,
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
@@ -233,7 +234,7 @@ export const tiers = {
 const textOf = (path) => readFileSync(resolve(root, path), 'utf8')
 
 /** Whether the file gives a test the tag `long`. test/support/reporter.ts fails a file whose tag this does not find. */
-export const hasTaggedTests = (path) => /\btags\b.*'long'|\btierOf\(/.test(textOf(path))
+export const hasTaggedTests = (path) => /\btags\b.*'long'/.test(textOf(path))
 
 /** Whether `npm run test:long` runs more of this file than CI does. */
 export const hasLongForm = (path) => isLongOnly(path) || hasTaggedTests(path) || textOf(path).includes("/campaign.ts'")

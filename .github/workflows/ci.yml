@@ -28,7 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The tests build earlier releases from their commits.
+          # The tests build the last release from its commit.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # The checks install Node.js, servers and other programs with micromamba.

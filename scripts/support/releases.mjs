@@ -1,5 +1,5 @@
 // The released versions of varve, and their builds in the cache. The tests of upgrades and the benchmark `regressions`
-// run them beside this checkout.
+// run the last one beside this checkout. The others make the archives of test/fixtures/.
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { withLock } from '../setup/lock.mjs'

@@ -53,7 +53,7 @@ export function planOfRelease() {
   const leftOutByCi = fileSteps(testFiles.filter((path) => runsWhole(path) || hasTaggedTests(path)))
   return {
     steps: [
-      programStep('scripts/releases.mjs --all'),
+      programStep('scripts/releases.mjs'),
       programStep('scripts/releases.mjs --optimized'),
       ...leftOutByCi.map((step) => ({ ...step, tagged: runsWhole(step.name) ? 'too' : 'only' })),
       ...releaseCheck.programs.map(programStep)

@@ -1,9 +1,10 @@
 // Runs all supported client libraries under load through the planned events of a cluster, and through kill -9.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { lastRelease } from '../../../scripts/support/releases.mjs'
 import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { campaign, isLong, report } from '../../support/campaign.ts'
 import { built } from '../released/support/builds.ts'
-import { configuredLibraries, libraries, plainLibrary, progressOf, startCounters } from './support/counters.ts'
+import { configuredLibraries, libraries, progressOf, startCounters } from './support/counters.ts'
 import { Drill } from './support/drill.ts'
 import { ClusterProcesses, type Node } from './support/nodes.ts'
 
@@ -57,25 +58,15 @@ test('every client works again after kill -9 of the leader', async () => {
   show('kill -9', { calls, gapsMs, surplus, failures: drill.failures })
 })
 
-test('in a rolling upgrade from 0.1.0, only direct calls to the old leader fail, when it stops', async () => {
-  await using cluster = await ClusterProcesses.start({ program: (await built('0.1.0')).program })
+test('no call fails in a rolling upgrade from the last release', async () => {
+  await using cluster = await ClusterProcesses.start({ program: (await built(lastRelease.version)).program })
   const drill = new Drill(cluster, await startCounters(portsOf(cluster)))
   for (const node of await drill.followers()) await drill.event('a follower upgraded', () => drill.restart(node))
-  const plain = (await drill.followers()).map(({ port }) => plainLibrary(port))
-  const forwarded = new Drill(cluster, await startCounters([], plain))
-  await forwarded.event('the leader upgraded', () =>
-    drill.event('the leader upgraded', async () => drill.restart(await cluster.leader()))
-  )
-  show('rolling upgrade, clients of upgraded members', await forwarded.end())
-  expect(forwarded.failures).toEqual({})
+  await drill.event('the leader upgraded', async () => drill.restart(await cluster.leader()))
   await drill.event('finalize', () => drill.command('upgrade finalize'))
   await drill.event('transfer', () => drill.command('transfer'))
   show('rolling upgrade', await drill.end())
-  // That release refuses writes during its transfer and closes its connections, which no other member can prevent.
-  // These libraries pass that on to the program. varve/client reports a lost reply, because that release has no sessions.
-  const exposed = /^(.* Sentinel|node-redis \d Cluster): |^varve\/client: .*may have been executed/
-  const { 'the leader upgraded': failed = [], ...others } = drill.failures
-  expect([failed.filter((failure) => !exposed.test(failure)), others]).toEqual([[], {}])
+  expect(drill.failures).toEqual({})
 })
 
 // The gaps depend on the machine, so they are reported and not judged.

@@ -5,17 +5,16 @@ import { Client } from '../../../server/client/index.ts'
 import { isSessionReply, LossyProxy } from '../../server/support/lossy-proxy.ts'
 import { randomOf } from '../../server/support/random.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
-import { built } from '../released/support/builds.ts'
 import { ClusterProcesses, type Node } from './support/nodes.ts'
 
 const name = 'exactly once'
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1)
 
 /** The members advertise their proxies, so redirects do not lead around them. */
-async function start(options: { program?: string } = {}) {
+async function start() {
   const proxies = await Promise.all(numbers(3).map(() => LossyProxy.listen()))
   const addresses = proxies.map(({ port }) => `127.0.0.1:${port}`)
-  const cluster = await ClusterProcesses.start({ ...options, server: (id) => ({ advertise: addresses[id - 1] }) })
+  const cluster = await ClusterProcesses.start({ server: (id) => ({ advertise: addresses[id - 1] }) })
   onTestFinished(async () => {
     await Promise.all([cluster[Symbol.asyncDispose](), ...proxies.map((proxy) => proxy.close())])
   })
@@ -64,31 +63,4 @@ test('every increment counts once through dropped replies and killed leaders', a
   await expectCounted(cluster, sums, count)
   expect(dropped()).toBeGreaterThan(0)
   report(name, { counted: sums.at(-1), kills, droppedReplies: dropped() })
-})
-
-test('members of the first release take plain writes as leaders, and store sessions as followers', {
-  tags: 'long'
-}, async () => {
-  const { program: released } = await built('0.1.0')
-  const { cluster, dropped, client } = await start({ program: released })
-  await using _ = client
-  const [old, upgraded] = cluster.nodes as [Node, Node]
-  const sums: number[] = []
-  const lead = async (node: Node): Promise<void> => {
-    for (let leader = await cluster.leader(); leader !== node; leader = await cluster.leader()) {
-      await using admin = await Client.connect({ port: leader.port })
-      await admin.call(['VARVE.CLUSTER', 'TRANSFER', node.id]).catch(() => sleep(100))
-    }
-  }
-  await increment(client, 300, sums)
-  await cluster.end(upgraded, 'SIGTERM')
-  await cluster.restart(upgraded)
-  await lead(upgraded)
-  await increment(client, 300, sums)
-  expect(dropped()).toBeGreaterThan(0)
-  await cluster.kill(old)
-  await cluster.restart(old, released)
-  await lead(old)
-  await increment(client, 300, sums)
-  await expectCounted(cluster, sums, 900)
 })

@@ -17,7 +17,7 @@ test('its plan has each file that CI leaves out, and the tagged tests of the oth
   const { steps } = planOfRelease()
   const names = (tagged: string) => steps.filter((step) => step.tagged === tagged).map(({ name }) => name)
   expect(new Set([...Object.values(tiers).flat(), ...names('too')])).toEqual(new Set(testFiles))
-  expect(names('only')).toContain('test/system/released/rolling-upgrade.test.ts')
+  expect(names('only')).toContain('test/system/released/shards-upgrade.test.ts')
 })
 
 test('publishing depends on it', () => {

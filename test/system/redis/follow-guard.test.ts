@@ -72,7 +72,6 @@ describe.runIf(redis7.isThere())('a takeover', () => {
     await move.equals(replica)
   })
 
-  // Unlike older-releases/following.test.ts, it needs no build of that release.
   test('of a record as 0.4.0 writes it refuses another source, and finishes with its own', async () => {
     await using move = await startMove()
     const { source, running } = await following(move)

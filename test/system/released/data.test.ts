@@ -12,7 +12,7 @@ import { scratch } from '../../support/directory.ts'
 import { entriesOf } from '../../support/entries.mjs'
 import { skipUnless } from '../../support/skip.ts'
 import { root } from '../../support/varve.ts'
-import { formatOf } from './support/collections.ts'
+import { formatOf } from './support/members.ts'
 import { absent, hasReleased, released } from './support/releases.ts'
 import { readSamples } from './support/samples.mjs'
 

@@ -28,7 +28,7 @@ const sharedModules = ['api/checks.mjs', 'api/serving.mjs']
 /** The time after which a program gives up. Its default of a minute is too short for a busy machine. */
 const programMs = 600_000
 
-describe.runIf(skipUnless('released API', hasReleased, absent))('programs of earlier releases', () => {
+describe.runIf(skipUnless('released API', hasReleased, absent))('programs of the last release', () => {
   const timeout = programMs + 10_000
   test.each(commands)('%s', { timeout }, expectWorks)
   test.each(longCommands)('%s', { timeout, tags: 'long' }, expectWorks)

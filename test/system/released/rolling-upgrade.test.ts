@@ -1,4 +1,4 @@
-// Upgrades a cluster of each release under load, takes it back, upgrades it again and finalizes. Members of both
+// Upgrades a cluster of the last release under load, takes it back, upgrades it again and finalizes. Members of both
 // versions lead, and send each other snapshots, each of which is interrupted once.
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs'
@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { Relay } from '../../../scripts/support/relay.mjs'
-import { type Release, releases } from '../../../scripts/support/releases.mjs'
+import { lastRelease } from '../../../scripts/support/releases.mjs'
 import { version } from '../../../server/base/config/version.ts'
 import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
@@ -14,7 +14,7 @@ import { clusterScratch } from '../../server/support/stalls.ts'
 import { program } from '../../support/varve.ts'
 import { ClusterProcesses, type Node, withoutElections } from '../cluster/support/nodes.ts'
 import { expectAll, writeKeys } from '../cluster/support/written-keys.ts'
-import { built, tierOf } from './support/builds.ts'
+import { built } from './support/builds.ts'
 import { lead } from './support/members.ts'
 import { ServedSamples, serveAlone } from './support/served-samples.ts'
 
@@ -50,19 +50,16 @@ async function interrupt(relay: Relay, node: Node): Promise<void> {
   await expect.poll(resumedAt).toBeGreaterThan(interruptedBytes / 3)
 }
 
-async function upgrade(release: Release): Promise<void> {
-  const { program: released } = await built(release.version)
+test('a rolling upgrade from the last release loses no write, and can be taken back until it is finalized', async () => {
+  const { program: released } = await built(lastRelease.version)
   // The cluster grows from a directory, whose entries are in no log. So a member without data needs a snapshot.
   const directories = [clusterScratch(), clusterScratch(), clusterScratch()]
   await writeBulk(released, directories[0] as string)
-  const samples = await ServedSamples.start(release, directories[0] as string)
+  const samples = await ServedSamples.start(lastRelease, directories[0] as string)
   const directoryOf = (id: number) => directories[id - 1] as string
-  // 0.1.0 has no key for the election timeout, and a member of it that has lost its data cannot return.
-  const isFirst = release.version === '0.1.0'
   using toThird = new Relay()
   const relay = async (port: number, id: number) => (id === 3 ? toThird.listen(port) : port)
-  const options = isFirst ? {} : { ...withoutElections, relay }
-  await using cluster = await ClusterProcesses.start({ ...options, program: released, directoryOf })
+  await using cluster = await ClusterProcesses.start({ ...withoutElections, relay, program: released, directoryOf })
   const [first, second, third] = cluster.nodes as [Node, Node, Node]
   const [keys, ending] = [[] as string[], new AbortController()]
   const writing = writeKeys(cluster.nodes, keys, ending.signal)
@@ -92,27 +89,25 @@ async function upgrade(release: Release): Promise<void> {
     const { members } = JSON.parse(await status('--json')) as { members: { release?: string }[] }
     expect(members.map(({ release }) => release)).toEqual(shown.map((text) => (text === own ? version() : undefined)))
   }
-  const losesData = !isFirst
-  const isRaised = release.clusterVersion < newestClusterVersion
 
   try {
     // A follower sends a snapshot by order of the leader. Here both are old, and the receiver is new.
     await lead(cluster, first)
-    await restart(third, program, { losesData })
+    await restart(third, program, { losesData: true })
     await restart(first, program)
     for (const leader of [second, first]) await writeUnder(leader)
     await expectReleases(third, [own, earlier, own])
     await expectReleases(second, [unknown, earlier, unknown])
     // The leader and the follower that sends have different versions.
-    await restart(third, released, { losesData })
+    await restart(third, released, { losesData: true })
     await expectReleases(first, [own, earlier, earlier])
     await lead(cluster, second)
-    await restart(third, program, { losesData })
-    expect(await command('upgrade', 'finalize')).toMatchObject(isRaised ? tooEarly : finalized)
+    await restart(third, program, { losesData: true })
+    expect(await command('upgrade', 'finalize')).toMatchObject(tooEarly)
     await restart(second, program)
     await writeUnder(first)
     // Both are new, and the receiver is old. With it, the cluster begins to go back.
-    await restart(third, released, { losesData })
+    await restart(third, released, { losesData: true })
     for (const node of [first, second]) await restart(node, released)
     await writeUnder(first)
 
@@ -120,20 +115,16 @@ async function upgrade(release: Release): Promise<void> {
     expect(await command('upgrade', 'finalize')).toMatchObject(finalized)
     await writeUnder(second)
     await restart(first, program)
-    if (isRaised) {
-      await expect(restart(third, released)).rejects.toThrow(
-        new RegExp(`is of version ${newestClusterVersion}|has format`)
-      )
-      if (losesData) {
-        const kept = join(clusterScratch(), 'data')
-        renameSync(third.directory, kept)
-        await expect(cluster.restart(third, released)).rejects.toThrow('Upgrade varve on that node')
-        // The cluster has not replaced the member, which returns with its directory.
-        rmSync(third.directory, { recursive: true })
-        renameSync(kept, third.directory)
-      }
-      await cluster.restart(third)
-    } else await restart(third, released)
+    await expect(restart(third, released)).rejects.toThrow(
+      new RegExp(`is of version ${newestClusterVersion}|has format`)
+    )
+    const kept = join(clusterScratch(), 'data')
+    renameSync(third.directory, kept)
+    await expect(cluster.restart(third, released)).rejects.toThrow('Upgrade varve on that node')
+    // The cluster has not replaced the member, which returns with its directory.
+    rmSync(third.directory, { recursive: true })
+    renameSync(kept, third.directory)
+    await cluster.restart(third)
   } finally {
     ending.abort()
     await writing
@@ -144,10 +135,5 @@ async function upgrade(release: Release): Promise<void> {
     expect(await samples.read(node)).toEqual(samples.expected)
   }
   await expectSameData()
-  console.log(`rolling upgrade from ${release.version}: all ${keys.length} acknowledged writes are on all members`)
-}
-
-for (const release of releases) {
-  const name = `a rolling upgrade from ${release.version} loses no write, and can be taken back until it is finalized`
-  test(name, tierOf(release), () => upgrade(release))
-}
+  console.log(`rolling upgrade: all ${keys.length} acknowledged writes are on all members`)
+})

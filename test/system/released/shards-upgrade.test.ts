@@ -1,18 +1,19 @@
-// Upgrades the shards of each release member by member under load, and moves slots between the two versions.
+// Upgrades the shards of the last release member by member under load, and moves slots between the two versions.
 import { expect, test } from 'vitest'
+import { lastRelease } from '../../../scripts/support/releases.mjs'
 import { skipUnless } from '../../support/skip.ts'
 import { program } from '../../support/varve.ts'
 import { ShardLoad } from '../shards/support/load.ts'
 import { needsEtcd, ShardProcesses } from '../shards/support/shards.ts'
-import { built, releasesSince } from './support/builds.ts'
+import { built } from './support/builds.ts'
 
 const patiently = { timeout: 120_000, interval: 200 }
 
-test.runIf(skipUnless(...needsEtcd)).each(releasesSince('0.3.0'))(
-  'a rolling upgrade of shards from $version fails no call, loses no write, and can be taken back',
+test.runIf(skipUnless(...needsEtcd))(
+  'a rolling upgrade of shards from the last release fails no call, loses no write, and can be taken back',
   { tags: 'long' },
-  async ({ version }) => {
-    const { program: released } = await built(version)
+  async () => {
+    const { program: released } = await built(lastRelease.version)
     await using shards = await ShardProcesses.start({
       groups: { a: 3, b: 3 },
       optionsOf: () => ({ program: released })
@@ -31,7 +32,7 @@ test.runIf(skipUnless(...needsEtcd)).each(releasesSince('0.3.0'))(
       }
     }
     await roll('a', program)
-    // The slots move from 0.3.0 to this version, and back.
+    // The slots move from the last release to this version, and back.
     await change('remove', 'b')
     await load.progress()
     await shards.add('b')
@@ -40,8 +41,6 @@ test.runIf(skipUnless(...needsEtcd)).each(releasesSince('0.3.0'))(
     await roll('a', released)
     await roll('a', program)
     await load.judge(shards)
-    console.log(
-      `rolling upgrade of shards from ${version}: all ${load.history.acknowledged.length} new keys are at their owners`
-    )
+    console.log(`rolling upgrade of shards: all ${load.history.acknowledged.length} new keys are at their owners`)
   }
 )

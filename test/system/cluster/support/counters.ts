@@ -138,7 +138,7 @@ export const configuredLibraries: readonly Library[] = [
 ]
 
 /** A client that stays with one member and repeats no call. */
-export const plainLibrary = (port: number): Library => [
+const plainLibrary = (port: number): Library => [
   `node-redis 6 at port ${port}`,
   () => nodeRedis(createClient({ socket: { host: '127.0.0.1', port } }))
 ]

@@ -1,14 +1,7 @@
-// The builds of the releases, which scripts/releases.mjs makes from their commits.
+// The builds of releases, which scripts/releases.mjs makes from their commits.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import {
-  directoryOf,
-  isBuilt,
-  lastRelease,
-  type Release,
-  releaseOf,
-  releases
-} from '../../../../scripts/support/releases.mjs'
+import { directoryOf, isBuilt, releaseOf } from '../../../../scripts/support/releases.mjs'
 import { runNode } from '../../../support/varve.ts'
 
 export interface Build {
@@ -28,8 +21,3 @@ export async function built(version: string): Promise<Build> {
   const dist = join(directoryOf(release), 'dist')
   return { program: join(dist, 'server', 'cli.js'), library: pathToFileURL(join(dist, 'lib', 'index.js')).href }
 }
-
-export const releasesSince = (version: string): Release[] => releases.slice(releases.indexOf(releaseOf(version)))
-
-/** The options of a test of this release: CI runs only the last one. */
-export const tierOf = (release: Release): { tags?: 'long' } => (release === lastRelease ? {} : { tags: 'long' })

@@ -17,6 +17,13 @@ export function hashesOf({ directory }: Pick<Node, 'directory'>): Record<string,
   return Object.fromEntries(files.map(({ name }) => [name, hashOf(name)]))
 }
 
+/** The highest format that the manifest states. */
+export function formatOf({ directory }: Pick<Node, 'directory'>): number {
+  const name = /MANIFEST-\d+/.exec(readFileSync(join(directory, 'CURRENT'), 'utf8'))?.[0] ?? ''
+  const stated = readFileSync(join(directory, name), 'utf8').matchAll(/"format":(\d+)/g)
+  return Math.max(...[...stated].map(([, format]) => Number(format)))
+}
+
 export async function ask({ port }: Node, ...request: string[]): Promise<string> {
   await using wire = await Wire.connect({ host: '127.0.0.1', port })
   return await wire.call(...request).then(String, String)

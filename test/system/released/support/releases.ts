@@ -1,4 +1,4 @@
-// The data and programs of earlier releases. They are not part of this repository.
+// The data of all releases, and the programs of the last one. They are not part of this repository.
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 

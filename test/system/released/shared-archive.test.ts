@@ -1,13 +1,17 @@
-// Members of 0.6.0 and of this checkout take turns as the writer of one archive.
+// Members of the last release and of this checkout take turns as the writer of one archive.
 import { expect, test } from 'vitest'
 import { verifyBackup } from '../../../lib/index.ts'
+import { lastRelease } from '../../../scripts/support/releases.mjs'
 import { archiveWorld } from '../../lib/support/archives.ts'
 import { errorReply } from '../../support/buckets/mock-s3.ts'
 import { scratch } from '../../support/directory.ts'
 import { runNode } from '../../support/varve.ts'
-import { built } from '../released/support/builds.ts'
+import { built } from './support/builds.ts'
 
-const libraries = [(await built('0.6.0')).library, new URL('../../../dist/lib/index.js', import.meta.url).href]
+const libraries = [
+  (await built(lastRelease.version)).library,
+  new URL('../../../dist/lib/index.js', import.meta.url).href
+]
 
 /** Leads for one term, with a base between its two entries. Prints the keys that it restores before that. */
 const script = `const { library, path, copy, memberId, term, archive } = JSON.parse(process.argv[1])

@@ -1,10 +1,14 @@
-// 0.7.0 and this checkout take turns with a directory in which tables are dropped, rewritten and cut.
+// The last release and this checkout take turns with a directory in which tables are dropped, rewritten and cut.
 import { expect, test } from 'vitest'
+import { lastRelease } from '../../../scripts/support/releases.mjs'
 import { scratch } from '../../support/directory.ts'
 import { runNode } from '../../support/varve.ts'
-import { built } from '../released/support/builds.ts'
+import { built } from './support/builds.ts'
 
-const libraries = [(await built('0.7.0')).library, new URL('../../../dist/lib/index.js', import.meta.url).href]
+const libraries = [
+  (await built(lastRelease.version)).library,
+  new URL('../../../dist/lib/index.js', import.meta.url).href
+]
 
 /** Repeats the earlier turns in a Map, writes one more, and prints what differs and how many merges have freed garbage. */
 const script = `const { library, path, turn } = JSON.parse(process.argv[1])

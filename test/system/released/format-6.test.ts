@@ -1,6 +1,5 @@
-// Release 0.8.0 beside indexes that store nulls. finalize.test.ts has its cluster.
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+// Release 0.8.0 beside indexes that store nulls. format-6-cluster.test.ts has its cluster.
+import { execFileSync } from 'node:child_process'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
@@ -10,8 +9,8 @@ import { NullModel, plainIndexes, type Reads, uniqueIndexes } from '../../lib/su
 import { connected } from '../../server/client/indexes/connected.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
-import { built } from '../released/support/builds.ts'
-import { commandLineOf, hashesOf } from '../released/support/members.ts'
+import { built } from './support/builds.ts'
+import { commandLineOf, hashesOf } from './support/members.ts'
 
 const { program, library } = await built('0.8.0')
 const old = commandLineOf(program)
@@ -74,37 +73,7 @@ test('its indexes serve processes that share the database', async () => {
   const db = await opened(path, { shared: true })
   db.withIndexes(indexes as never)
   await model.run(db, db as Reads, rounds)
-  expect(Database.componentsOf(db).dataFormat).toBe(1)
-})
-
-test('an owner builds no index that a connected process of it cannot read', async () => {
-  const path = scratch()
-  const db = await opened(path, { shared: true })
-  const script = `import { open } from '${library}'
-    const db = await open(process.argv[1], { valueEncoding: 'json', shared: true })
-    process.on('disconnect', () => process.exit())
-    process.on('message', (code) => eval(code).then((result) => process.send([result]), (error) => process.send([error.code])))
-    process.send('open')`
-  const args = ['--no-warnings', '--input-type=module', '-e', script, path]
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
-  onTestFinished(() => void child.kill())
-  const run = async (code: string): Promise<unknown> => child.send(code) && (await once(child, 'message'))[0][0]
-  await once(child, 'message')
-  await db.put('k', { a: 1 })
-  await run(`db.index('ab', ['a', 'b']).ready`)
-  await db.index('ac', ['a', 'c']).ready
-  await expect(db.index('n', 'n', { nulls: true }).ready).rejects.toMatchObject({
-    code: 'VARVE_UNSUPPORTED',
-    message: expect.stringContaining(`process ${child.pid}`)
-  })
-  await db.put('l', { a: 1 })
-  expect(await run(`db.get('l')`)).toEqual({ a: 1 })
-  expect(await db.count({ where: { ab: { prefix: [1] }, ac: { prefix: [1] } } })).toBe(2)
-  expect(Database.componentsOf(db).dataFormat).toBe(1)
-  await run('db.close()')
-  await opened(path, { shared: true })
-  await vi.waitFor(() => db.index('n', 'n', { nulls: true }).ready, { timeout: 30_000 })
-  expect(await db.count({ where: { n: null } })).toBe(2)
+  expect(Database.componentsOf(db).dataFormat).toBeLessThan(6)
 })
 
 test('its indexes serve a server', async () => {
@@ -115,7 +84,7 @@ test('its indexes serve a server', async () => {
   const client = (await connected({ port: server.port as number })).withIndexes(indexes as never)
   model.isMixed = true
   await model.run(client, client as Reads, rounds)
-  expect(Database.componentsOf(db).dataFormat).toBe(1)
+  expect(Database.componentsOf(db).dataFormat).toBeLessThan(6)
 })
 
 test('a build that it has not finished begins again in its form', async () => {
