@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { jsonOf, type LogObjectHeader } from '../../../lib/backup/archive/log/log-object.ts'
 import { allowedFormat, dataFormatOf } from '../../../lib/base/data-format.ts'
 import { type Feature, features, newestClusterVersion, newestFormat, supports } from '../../../lib/base/features.ts'
+import { lastRelease } from '../../../scripts/support/releases.mjs'
 import { ownVersions, versionIn } from '../../../server/cluster/transport/handshake.ts'
 
 const all: readonly Feature[] = Object.values(features)
@@ -83,10 +84,11 @@ describe('the manual', () => {
     partialRoles: ['`+@write` without `+@read`']
   }
 
-  test('versions.md lists each feature with the cluster version that turns it on', () => {
+  test('versions.md lists each feature that the last release lacks, with the cluster version that turns it on', () => {
     const rows = rowsOf('start/versions.md', '| cluster version |')
-    expect(numbersOf(rows)).toEqual(range(2, newestClusterVersion).reverse())
-    for (const name of names) expect(numbersWith(rows, words[name][0]), name).toEqual([features[name].clusterVersion])
+    expect(numbersOf(rows)).toEqual(range(lastRelease.clusterVersion + 1, newestClusterVersion).reverse())
+    for (const name of names.filter((one) => features[one].clusterVersion > lastRelease.clusterVersion))
+      expect(numbersWith(rows, words[name][0]), name).toEqual([features[name].clusterVersion])
   })
 
   test('versions.md has the newest numbers, and each release has the format of its cluster version', () => {
@@ -95,8 +97,10 @@ describe('the manual', () => {
     for (const [format, version] of releases) expect(dataFormatOf(format)).toBe(allowedFormat(version))
   })
 
-  test('versions.md says how to go back from each format that stays', () => {
-    expect(numbersOf(rowsOf('start/versions.md', '| format | begins'))).toEqual(range(3, newestFormat).reverse())
+  test('versions.md says how to go back from each format that the last release lacks', () => {
+    expect(numbersOf(rowsOf('start/versions.md', '| format | begins'))).toEqual(
+      range(lastRelease.format + 1, newestFormat).reverse()
+    )
   })
 
   test('files.md lists each feature with its format, and the format of the log objects', () => {
