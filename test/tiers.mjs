@@ -51,6 +51,7 @@ export const longOnly = `long/
   server/core/collections/bitmaps server/core/commands/search/queries server/core/scripts/cluster
   server/core/store/index-campaign server/start/archive server/start/collections server/start/streams
   system/adapters/level-suite system/adapters/level-threads
+  system/beside-release/
   system/cli/cluster-nodes system/cli/cluster-recover system/cli/console system/cli/rescue system/cli/simulate
   system/cli/examples system/cli/unix-socket
   system/clients/bullmq-full-disk system/clients/failover system/clients/queue-workers system/clients/upstash-servers
@@ -74,8 +75,6 @@ export const longOnly = `long/
   system/project/benchmarks system/project/dist system/project/examples system/project/published-types
   system/project/scripts
   system/redis/aof system/redis/dump system/redis/export system/redis/field-expiry system/redis/live system/redis/round-trip
-  system/released/format-6 system/released/format-6-cluster system/released/freed-space
-  system/released/import-upgrade system/released/shared-archive
   system/server/additions-like-redis system/server/collection-features system/server/console-overview
   system/shards/clients system/shards/command-line system/shards/copies system/shards/disk-snapshots
   system/shards/index-clients system/shards/indexes system/shards/links system/shards/local system/shards/operations
@@ -127,7 +126,7 @@ export const longParts = {
   'request-shapes': { tests: 'system/server/request-shapes' },
   clients: { tests: 'system/clients/ system/redis/ system/server/' },
   operations: { tests: 'system/operations/' },
-  upgrades: { tests: 'system/released/', programs: ['scripts/releases.mjs'] },
+  upgrades: { tests: 'system/released/ system/beside-release/', programs: ['scripts/releases.mjs'] },
   benchmarks: { tests: 'system/project/benchmarks' },
   // These benchmarks limit only bytes, descriptors and threads, so they need no idle machine.
   resources: { programs: ['bench/run.mjs amplification', 'bench/run.mjs databases', 'bench/run.mjs descriptors'] },

@@ -6,7 +6,7 @@ import { ClusterProcesses } from '../cluster/support/nodes.ts'
 import { follow, importArgs, startImport } from '../redis/support/following.ts'
 import { keysOf, startMove } from '../redis/support/move.ts'
 import { redis7 } from '../redis/support/products.ts'
-import { built } from './support/builds.ts'
+import { built } from '../released/support/builds.ts'
 
 test.runIf(redis7.isThere())('an open import outlasts a rolling upgrade, without a new copy', async () => {
   const { program: released } = await built(lastRelease.version)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { lastRelease } from '../../../scripts/support/releases.mjs'
 import { scratch } from '../../support/directory.ts'
 import { runNode } from '../../support/varve.ts'
-import { built } from './support/builds.ts'
+import { built } from '../released/support/builds.ts'
 
 const libraries = [
   (await built(lastRelease.version)).library,

@@ -9,8 +9,8 @@ import { NullModel, plainIndexes, type Reads, uniqueIndexes } from '../../lib/su
 import { connected } from '../../server/client/indexes/connected.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
-import { built } from './support/builds.ts'
-import { commandLineOf, hashesOf } from './support/members.ts'
+import { built } from '../released/support/builds.ts'
+import { commandLineOf, hashesOf } from '../released/support/members.ts'
 
 const { program, library } = await built('0.8.0')
 const old = commandLineOf(program)

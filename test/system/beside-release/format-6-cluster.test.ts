@@ -5,8 +5,8 @@ import { run as varve } from '../../server/cli/support/in-process.ts'
 import { program } from '../../support/varve.ts'
 import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
 import { expectAll, writeKeys } from '../cluster/support/written-keys.ts'
-import { built } from './support/builds.ts'
-import { formatOf, hashesOf, lead, say } from './support/members.ts'
+import { built } from '../released/support/builds.ts'
+import { formatOf, hashesOf, lead, say } from '../released/support/members.ts'
 
 const patiently = { timeout: 120_000, interval: 100 }
 

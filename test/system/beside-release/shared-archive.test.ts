@@ -6,7 +6,7 @@ import { archiveWorld } from '../../lib/support/archives.ts'
 import { errorReply } from '../../support/buckets/mock-s3.ts'
 import { scratch } from '../../support/directory.ts'
 import { runNode } from '../../support/varve.ts'
-import { built } from './support/builds.ts'
+import { built } from '../released/support/builds.ts'
 
 const libraries = [
   (await built(lastRelease.version)).library,
