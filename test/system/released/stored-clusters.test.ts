@@ -1,10 +1,12 @@
-// A stopped cluster of each release starts whole in this version, on other ports. test/fixtures/members.mjs says what it holds.
+// A stopped cluster of each release starts whole in this version, on other ports, and raises its cluster version to
+// that of the last release. test/fixtures/members.mjs says what it holds.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { releaseOf, releases } from '../../../scripts/support/releases.mjs'
+import { lastRelease, releaseOf, releases } from '../../../scripts/support/releases.mjs'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
+import { built } from './support/builds.ts'
 import { type Exchange, repeatAt, repliesAt, storedNames, unpackStored } from './support/stored.ts'
 
 const password = 'secret'
@@ -46,6 +48,19 @@ async function expectWritten(cluster: ClusterProcesses, value: string): Promise<
     await expect.poll(() => repliesAt(asAdmin(node), 'SELECT 5', 'GET new'), patiently).toEqual(['OK', value])
 }
 
+/** A cluster below version 5 has not maintained the index, which still had `old` for the key. */
+async function expectRaised(cluster: ClusterProcesses, name: string): Promise<void> {
+  const versions = () => cluster.nodes.map(({ directory }) => versionIn(directory))
+  await expect.poll(versions, patiently).toEqual(Array(3).fill(lastRelease.clusterVersion))
+  for (const node of cluster.nodes) {
+    const write = () => repliesAt(asAdmin(node), 'SELECT 5', 'HSET hash field value', 'HGET hash field')
+    await expect.poll(write, patiently).toEqual(['OK', expect.stringMatching(/^[01]$/), 'value'])
+    if (founderOf(name).clusterVersion < 4) continue
+    const counts = () => repliesAt(asAdmin(node), 'VARVE.COUNT WHERE mail = old', 'VARVE.COUNT WHERE mail = new')
+    await expect.poll(counts, patiently).toEqual(['0', '1'])
+  }
+}
+
 async function restartAll(cluster: ClusterProcesses, program?: string): Promise<void> {
   await Promise.all(cluster.nodes.map((node) => cluster.kill(node)))
   await Promise.all(cluster.nodes.map((node) => cluster.restart(node, program)))
@@ -62,19 +77,37 @@ test('each release has a stored cluster', () => {
   expect(storedNames('cluster')).toEqual(expect.arrayContaining(releases.map(({ version }) => `cluster-${version}`)))
 })
 
-test.each(storedNames('cluster'))('%s is whole on every member, takes writes, and restarts', async (name) => {
+test.each(storedNames('cluster'))(
+  '%s is whole on every member, takes writes, is raised, and restarts',
+  async (name) => {
+    const started = await startStored(name)
+    await using cluster = started.cluster
+    await expectWhole(cluster, started.replies)
+    await expectWritable(cluster, 'first')
+    await expectRaised(cluster, name)
+
+    await restartAll(cluster)
+    await expectWritten(cluster, 'first')
+    await expectWhole(cluster, started.replies)
+    await expectWritable(cluster, 'second')
+    const verify = async () =>
+      varve(['cluster', 'verify', '--port', String((await cluster.leader()).port), '--user', 'default'], {
+        env: { VARVE_PASSWORD: password }
+      })
+    await expect.poll(async () => (await verify()).stdout, patiently).toContain('all 3 members hold the same data')
+  }
+)
+
+test('a raised cluster goes back to the last release', async () => {
+  const name = 'cluster-0.3.0'
+  const { program: released } = await built(lastRelease.version)
   const started = await startStored(name)
   await using cluster = started.cluster
-  await expectWhole(cluster, started.replies)
   await expectWritable(cluster, 'first')
+  await expectRaised(cluster, name)
 
-  await restartAll(cluster)
+  await restartAll(cluster, released)
   await expectWritten(cluster, 'first')
   await expectWhole(cluster, started.replies)
-  await expectWritable(cluster, 'second')
-  const verify = async () =>
-    varve(['cluster', 'verify', '--port', String((await cluster.leader()).port), '--user', 'default'], {
-      env: { VARVE_PASSWORD: password }
-    })
-  await expect.poll(async () => (await verify()).stdout, patiently).toContain('all 3 members hold the same data')
+  await expectRaised(cluster, name)
 })
