@@ -13,7 +13,7 @@ export const features = {
   spaces: 'lib/engine/write/spaces/spaces lib/engine/write/range-deletes',
   transactions: 'lib/engine/write/conditional-writes lib/engine/write/transactions/conflicts',
   'the log and crashes': 'lib/engine/log/wal-cuts lib/campaigns/crash',
-  'compaction and formats': 'lib/engine/compaction/value-files lib/engine/tree/format-4',
+  'compaction and formats': 'lib/engine/compaction/value-files lib/engine/tree/format',
   'events of a database': 'lib/database/events',
   loads: 'lib/engine/load/load',
   'collections and streams': 'lib/collections/calls lib/collections/stream-calls lib/collections/bitmaps',

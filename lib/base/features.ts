@@ -1,5 +1,5 @@
 // The table of the features that earlier releases lack, with the format version and the cluster version that each needs.
-// All other code takes these numbers from here. They are stored and sent, so a released row never changes.
+// All other code takes these numbers from here. They are stored and sent, so the numbers of a released row never change.
 // docs/internals/files.md says how to add a format or a cluster version.
 
 export interface Feature {
@@ -10,41 +10,17 @@ export interface Feature {
 }
 
 export const features = {
-  /** Members join, leave and change their addresses. */
-  memberChanges: { format: 1, clusterVersion: 2 },
-  /** Members report what they have acknowledged, so that one that has lost data is recognised and can return. */
-  memberReturn: { format: 1, clusterVersion: 2 },
-  /** Members exchange clocks, ports, digests, drains and offers of snapshots. Two members that have it use it at once. */
-  peerServices: { format: 1, clusterVersion: 2 },
-  swapDatabases: { format: 1, clusterVersion: 2 },
-  loggedExpiries: { format: 1, clusterVersion: 2 },
+  // Every member that serves clients has these. Their rows tell what older stored data can contain.
   valueFilesAndCompression: { format: 2, clusterVersion: 2 },
-
   collections: { format: 3, clusterVersion: 3 },
-  pagedBitmaps: { format: 3, clusterVersion: 3 },
-  blockingPops: { format: 1, clusterVersion: 3 },
-  detailedAclRules: { format: 1, clusterVersion: 3 },
-
-  shards: { format: 1, clusterVersion: 4 },
-
   indexes: { format: 1, clusterVersion: 5 },
   /** Also the indexes with a schema, which FT.CREATE declares. */
   hashAndVectorIndexes: { format: 4, clusterVersion: 5 },
   fieldExpiry: { format: 4, clusterVersion: 5 },
-  jsonAndSearch: { format: 1, clusterVersion: 5 },
-  eviction: { format: 1, clusterVersion: 5 },
-  followingImport: { format: 1, clusterVersion: 5 },
-
   /** Two integers in a unique index that round to the same float. */
   neighbours: { format: 5, clusterVersion: 6 },
-  sha256Passwords: { format: 1, clusterVersion: 6 },
-  encryptedMembers: { format: 1, clusterVersion: 6 },
-  /** The optional fields in the record of an open import. */
-  importSourceFacts: { format: 1, clusterVersion: 6 },
 
-  /** Members report the times of their syncs and the state of their snapshots. Two members that have it use it at once. */
-  progressReports: { format: 1, clusterVersion: 7 },
-
+  // The last release lacks these, so a cluster refuses them until its upgrade is finalized.
   /** Index entries for null and absent fields. */
   storedNulls: { format: 6, clusterVersion: 8 },
   /** Users that may write or administer without the roles before that. */

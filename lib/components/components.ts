@@ -106,8 +106,6 @@ export class Components {
   readonly orphanGcPasses = new Set<Promise<void>>()
   /** @see Database.skipUnbuiltIndexes */
   skipsUnbuiltIndexes = false
-  /** In the owner of a shared database, returns the id of a connected process that cannot read a data format. */
-  processWithout: ((format: DataFormat) => number | undefined) | undefined
   archiver: Archiver | undefined
   /** These two are undefined until a space gets a bound. */
   evictors: Evictors | undefined
@@ -167,8 +165,7 @@ export class Components {
         recovered.memtable,
         recovered.damaged
       )
-    // It is not known yet whether the other members of a cluster read format 2.
-    this.layout = new Layout(settings, recovered.role === 'standalone', options?.spaces)
+    this.layout = new Layout(settings, options?.spaces)
     this.health = this.#makeHealth()
     this.log = this.#makeLog()
     this.time = this.#makeTime()
@@ -503,11 +500,18 @@ export class Components {
   }
 
   get dataFormat(): DataFormat {
-    return this.access.dataFormat
+    return this.tree.version.dataFormat ?? 1
   }
 
-  prepareFormat(format: DataFormat): Promise<void> {
-    return this.access.prepareFormat(format)
+  /** Resolves when `dataFormat` is at least this. Writes raise it to `baseFormat` by themselves. */
+  async prepareFormat(format: DataFormat): Promise<void> {
+    if (this.dataFormat >= format) return
+    this.checkOwner()
+    if (this.writer.failure !== undefined) throw this.writer.failure
+    // Closing waits for it, so that no manifest is written after the lock is released.
+    const raising = this.installer.raiseFormat(format)
+    this.copies.add(raising)
+    await raising.finally(() => this.copies.delete(raising))
   }
 
   now(): Point {

@@ -1,6 +1,5 @@
 // The open mode of a database that holds the lock of its directory, and so needs no other thread or process.
 
-import type { DataFormat } from '../base/data-format.ts'
 import { VarveError } from '../base/errors.ts'
 import { History } from '../changes/history.ts'
 import { LocalSource } from '../changes/source.ts'
@@ -93,20 +92,5 @@ class LocalAccess implements AccessRules {
 
   get viewNumber(): number {
     return this.#components.tree.viewNumber
-  }
-
-  get dataFormat(): DataFormat {
-    return this.#components.tree.version.dataFormat ?? 1
-  }
-
-  async prepareFormat(format: DataFormat): Promise<void> {
-    if (this.dataFormat >= format) return
-    const components = this.#components
-    components.checkOwner()
-    if (components.writer.failure !== undefined) throw components.writer.failure
-    // Closing waits for it, so that no manifest is written after the lock is released.
-    const raising = components.installer.raiseFormat(format)
-    components.copies.add(raising)
-    await raising.finally(() => components.copies.delete(raising))
   }
 }

@@ -9,7 +9,6 @@
 import type native from '#native'
 import type { Backup } from '../backup/copies/backup.ts'
 import type { CopySource } from '../backup/copies/source.ts'
-import type { DataFormat } from '../base/data-format.ts'
 import type { HealthState } from '../base/events.ts'
 import type { History } from '../changes/history.ts'
 import type { ChangeSource } from '../changes/source.ts'
@@ -77,10 +76,6 @@ export interface AccessRules {
   now(): Point
   /** Increases whenever reads get other memtables or tables. */
   readonly viewNumber: number
-  /** What the manifest durably states. */
-  readonly dataFormat: DataFormat
-  /** Resolves when `dataFormat` is at least this. */
-  prepareFormat(format: DataFormat): Promise<void>
 }
 
 /** Stored keys, with both ends included. */

@@ -17,7 +17,7 @@ export { checkUpdater, passes, runDecider, runUpdater } from '../base/callbacks.
 export { afterAnyTime, type Cancel, type Clock, sleep, timerMsMax, WakeSignal, withinMs } from '../base/clock.ts'
 export { closingIterator } from '../base/closing-iterator.ts'
 export { copy, copyAll } from '../base/copy.ts'
-export { allowedFormat, type DataFormat, dataFormatOf, laterFormat } from '../base/data-format.ts'
+export { allowedFormat, baseFormat, type DataFormat, dataFormatOf, laterFormat } from '../base/data-format.ts'
 export { digitCountOf, writeDigits } from '../base/digits.ts'
 export { noBytes, noop } from '../base/empty.ts'
 export { invalid, lockAdvice, messageOf, shareClass, VarveError, withoutFrames } from '../base/errors.ts'

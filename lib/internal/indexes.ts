@@ -60,7 +60,7 @@ export type { FieldFlag, Schema, SchemaField, TagField, VectorField } from '../i
 export { comparedTag, decimalOf, pointsIn, tagsIn, trimmedTag } from '../indexes/schema/values.ts'
 export { indexKeyOfText, keyCharactersMax, withoutEscapes, wordSeparators, wordsIn } from '../indexes/schema/words.ts'
 export { buildStep, needsBuild } from '../indexes/write/build.ts'
-export { type BeforeNeighbours, Derivation, isEverything } from '../indexes/write/derive.ts'
+export { Derivation, isEverything } from '../indexes/write/derive.ts'
 export type { Unfinished } from '../indexes/write/document-build.ts'
 export { type IndexEntry, visitEntries } from '../indexes/write/entries.ts'
 export { RangeSweep, rangesMax } from '../indexes/write/range-sweep.ts'

@@ -162,18 +162,17 @@ export async function ownerOf(
 }
 
 /**
- * Opens the storage of a member. `allowsFormat2` tells whether all members can read compressed blocks and value files.
+ * Opens the storage of a member.
  *
  * @throws VarveError: VARVE_MEMBER if the directory belongs to no member, and the errors of `open`
  */
 export async function openMember(
   path: string,
-  { allowsFormat2 = () => true, ...options }: MemberOptions & { readonly allowsFormat2?: () => boolean } = {},
+  options: MemberOptions = {},
   environmentOf: EnvironmentOf = realEnvironment
 ): Promise<Member> {
   const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
   const components = await openComponents(path, { ...options, ...bytes, durability: 'os' }, environmentOf, 'member')
-  components.layout.allowsFormat2 = allowsFormat2
   return new Member(components)
 }
 
@@ -363,11 +362,6 @@ export class Member {
   /** Runs a synchronous read that does not see the entries which expire up to this time. */
   readAt<Result>(timeMs: number, read: () => Result): Result {
     return this.#components.time.preview(timeMs, read)
-  }
-
-  /** Moves `timeMs` without an entry of the log, until the directory is closed. */
-  expireUntil(timeMs: number): void {
-    this.#components.time.reach(timeMs)
   }
 
   /**

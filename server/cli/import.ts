@@ -99,7 +99,7 @@ const importOptions = (): Option[] => [
   new Option('--key-column <column>', 'the same as --key, for use beside --cert'),
   new Option('--prefix <text>', 'put this text before every key'),
   new Option('--dry-run', 'write nothing: check the whole file, and print the first entries as they would be stored'),
-  new Option('--encoding <name>', 'encoding of the text, such as windows-1251 (default: recognised)'),
+  new Option('--encoding <name>', 'encoding of the text, such as windows-1252 or utf-16le (default: utf-8)'),
   new Option(
     '--separator <character>',
     'separator of the cells in CSV; "tab" is a tab (default: recognised)'

@@ -33,8 +33,6 @@ export class Call {
   readonly promise: Promise<ReplyValue>
   /** How often the connection of a read broke. */
   losses = 0
-  /** How many servers did not know sessions. */
-  strangers = 0
   /** How often a server refused the call because it was not the leader. A refused call was not executed. */
   moves = 0
   /** The time of the first of these refusals. */

@@ -21,7 +21,7 @@ const orders = new Set([
   Kind.GreaterThanToken,
   Kind.GreaterThanEqualsToken
 ])
-const takesFormat = /^(prepareFormat|requireFormat|requireDataFormat|allowedFormat|dataFormatOf|laterFormat|supports)$/
+const takesFormat = /^(prepareFormat|raiseFormat|allowedFormat|dataFormatOf|laterFormat|supports)$/
 
 /** The name that an expression stands for: `version` for `a?.version ?? 1`, `Number(version)` and `a.get('version')`. */
 function nameOf(node: ts.Node): string {

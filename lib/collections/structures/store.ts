@@ -1,7 +1,6 @@
 // CollectionStore: what collections need of their host, which is a command of the server or a call of the library. All of
 // it is synchronous. A read that would have to wait throws a CacheMiss.
 
-import type { DataFormat } from '../../base/data-format.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import {
   CacheMiss,
@@ -53,8 +52,6 @@ export interface CollectionStore extends WorkCounter {
   random(): number
   /** Bytes that no other call returns, in any database. */
   randomBytes(count: number): Uint8Array
-  /** Nothing calls it. */
-  requireFormat?(format: DataFormat): void
   /** Is called before work that ends in writes. A host that begins again at the first write does so here, which is sooner. */
   expectWrites?(): void
   /** A field gets an expiry time. Its removal will take about this many units. */

@@ -17,13 +17,10 @@ export class Layout {
   readonly #settings: LayoutSettings
   /** The spaces that have a compression of their own, by their ids. */
   readonly #spaces = new Map<number, CompressionName>()
-  /** While this returns false, new files have format 1. A cluster member sends its files to the other members. */
-  allowsFormat2: () => boolean
 
-  constructor(settings: LayoutSettings, allowsFormat2: boolean, spaces: StoredOptions['spaces'] = {}) {
+  constructor(settings: LayoutSettings, spaces: StoredOptions['spaces'] = {}) {
     this.#settings = settings
     for (const [id, compression] of Object.entries(spaces)) this.setCompression(Number(id), compression)
-    this.allowsFormat2 = () => allowsFormat2
   }
 
   get spaces(): Iterable<number> {
@@ -40,7 +37,7 @@ export class Layout {
 
   /** 0: all values stay in tables. */
   largeValueBytes(version: Version): number {
-    return this.allowsFormat2() && !isPlainOnly(version) ? this.#settings.largeValueBytes : 0
+    return isPlainOnly(version) ? 0 : this.#settings.largeValueBytes
   }
 
   /**
@@ -49,8 +46,7 @@ export class Layout {
   lastingOptions(version: Version): native.TableOptions {
     const { compression } = this.#settings
     const others = [...this.#spaces].filter(([, name]) => name !== compression)
-    if (!this.allowsFormat2() || isPlainOnly(version) || (compression === 'none' && others.length === 0))
-      return tableOptions
+    if (isPlainOnly(version) || (compression === 'none' && others.length === 0)) return tableOptions
     const spaces = others.map(([id, name]) => ({ id, compression: compressions.indexOf(name) }))
     return { ...tableOptions, compression: compressions.indexOf(compression), spaces }
   }

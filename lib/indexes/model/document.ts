@@ -214,7 +214,6 @@ const readOnlyStore = ({ source, system }: Pick<IndexSource, 'source' | 'system'
   get: refuse,
   random: refuse,
   randomBytes: refuse,
-  requireFormat: refuse,
   putHead: refuse,
   delHead: refuse,
   putSubkey: refuse,

@@ -15,7 +15,7 @@ import { CacheMiss, type PageRange, putFlags, type Range, type Steps } from '../
 import { type Attribute, noTerms, termsInSteps } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
 import { isShared } from '../model/exact-terms.ts'
-import { type IndexRecord, noteNeighbours, noteOrphans, storedRecordOf } from '../model/records.ts'
+import { noteNeighbours, noteOrphans, storedRecordOf } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
 import { contains, everything, prefixed } from '../model/spans.ts'
 import {
@@ -69,9 +69,6 @@ const heldMax = 4_096
 const noKeys: ReadonlySet<string> = new Set()
 const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
 
-/** Is called before an index gets its first neighbour, which needs data format 5. It may refuse, or throw a CacheMiss. */
-export type BeforeNeighbours = (record: IndexRecord) => void
-
 /** A delete of such a range clears the indexes too, and needs no sweep. */
 export const isEverything = ({ gte, lt }: Range): boolean => (gte?.length ?? 0) === 0 && lt === undefined
 
@@ -88,7 +85,6 @@ export class Derivation {
   readonly #before: IndexSource
   readonly #after: IndexSource
   readonly #sink: Sink
-  readonly #beforeNeighbours: BeforeNeighbours
   #isCleared = false
   /** Whether an index may have neighbours, by its id. */
   #withNeighbours: Map<number, boolean> | undefined
@@ -98,18 +94,11 @@ export class Derivation {
   #held: Map<string, readonly string[]> | undefined
 
   /** The sink numbers the spaces as `after` does. REQUIRES: both sources have the same time. */
-  constructor(
-    indexes: readonly StoredIndex[],
-    before: IndexSource,
-    after: IndexSource,
-    sink: Sink,
-    beforeNeighbours: BeforeNeighbours = () => {}
-  ) {
+  constructor(indexes: readonly StoredIndex[], before: IndexSource, after: IndexSource, sink: Sink) {
     this.#indexes = indexes
     this.#before = before
     this.#after = after
     this.#sink = sink
-    this.#beforeNeighbours = beforeNeighbours
   }
 
   /**
@@ -365,7 +354,6 @@ export class Derivation {
     if (term.length + key.length >= keyBytesMax) throw longNeighbourError(index.definition, key)
     if (!this.#mayHaveNeighbours(index, term)) {
       const record = storedRecordOf(this.#before, index.record.id) ?? index.record
-      this.#beforeNeighbours(record)
       noteNeighbours(this.#sink, this.#after.system, record)
       this.#withNeighbours?.set(record.id, true)
     }

@@ -2,8 +2,6 @@
 // the owner, so the user's objects outlast a takeover. Reads use a mirror, which catches up at the start of each call.
 
 import native from '#native'
-import { assert } from '../../base/assert.ts'
-import type { DataFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
 import type { Ownership } from '../../base/events.ts'
 import { checkPermission } from '../../base/permissions.ts'
@@ -314,14 +312,6 @@ class SharingProcess implements AccessRules, MirrorUser {
   async #withCommitLease<Result>(attempt: () => Promise<Result>, take: Task): Promise<Result> {
     await this.ask(take)
     return attempt().finally(() => void this.ask({ type: 'endTurn' }).catch(noop))
-  }
-
-  async prepareFormat(format: DataFormat): Promise<void> {
-    assert(this.dataFormat >= format, 'only the owner raises the format')
-  }
-
-  get dataFormat(): DataFormat {
-    return this.#components.tree.version.dataFormat ?? 1
   }
 
   get viewNumber(): number {

@@ -11,7 +11,7 @@ import type { Turn } from '../../engine/read/turn.ts'
 
 type Described = Pick<CollectionRequest, 'name' | 'type' | 'flags'>
 
-/** An owner of 0.3.0 would ignore a flag for MessagePack, but it refuses an unknown name. */
+/** A codec cannot be sent, so the name stands for that of MessagePack. */
 export type SentRequest = Described | (Omit<Described, 'name'> & { readonly name: 'incrementMsgpack' })
 
 /** REQUIRES: the request has no custom codec. */

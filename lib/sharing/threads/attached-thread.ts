@@ -2,8 +2,6 @@
 // and tables of the owner, and moves to their latest state at the start of each call. Its writes go to the owner.
 
 import native from '#native'
-import { assert } from '../../base/assert.ts'
-import type { DataFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { quietPauseMs } from '../../base/rest.ts'
@@ -179,14 +177,6 @@ class AttachedThread implements AccessRules {
 
   get viewNumber(): number {
     return this.#viewNumber
-  }
-
-  get dataFormat(): DataFormat {
-    return this.#components.tree.version.dataFormat ?? 1
-  }
-
-  async prepareFormat(format: DataFormat): Promise<void> {
-    assert(this.dataFormat >= format, 'only the owner raises the format')
   }
 
   beforeRead(): void {

@@ -82,10 +82,6 @@ export const leaderInReadOnly = (code: string, message: string): string | undefi
 export const lacksCommand = (code: string | undefined, message: string): boolean =>
   code === 'ERR' && /^unknown command/i.test(message)
 
-/** Whether the server is of a release without an option of PAGE, CHANGES or APPLY. */
-export const lacksOption = (code: string | undefined, message: string): boolean =>
-  code === 'ERR' && /^(syntax error|SINCE takes|APPLY knows no)/.test(message)
-
 /** Whether the user may not run the command, as opposed to one of its keys. */
 export const deniesCommand = (code: string | undefined, message: string): boolean =>
   code === 'NOPERM' && message.includes('command')

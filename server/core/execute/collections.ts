@@ -1,11 +1,9 @@
 // CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
 // concern only heads. Subkeys can be reached only through a head, and each change of them writes it.
-import { CacheMiss, type DataFormat, type Entry, features, type Steps } from '../../../lib/internal/base.ts'
+import type { Entry, Steps } from '../../../lib/internal/base.ts'
 import { type CollectionStore, type Thresholds, WorkspaceStore } from '../../../lib/internal/collections.ts'
 import { isSameKey, type Workspace } from '../../../lib/internal/workspace.ts'
-import { errorReply } from '../../base/protocol/reply.ts'
 import type { Keyspace } from '../commands/base/keyspace.ts'
-import { needsClusterVersion } from '../store/cluster-version.ts'
 import { type Key, systemDatabase } from '../store/store.ts'
 import type { Execution } from './execution.ts'
 
@@ -19,10 +17,6 @@ interface View extends Omit<Keyspace, 'collections'> {
   delSilently(key: Key): void
   countWrite(isGranted: boolean, bytes: number): void
 }
-
-export const notFinalized = errorReply(
-  needsClusterVersion('hashes, lists, sets, sorted sets and streams need', features.collections)
-)
 
 export class CommandCollections extends WorkspaceStore implements CollectionStore {
   readonly #db: View
@@ -75,12 +69,6 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
 
   randomBytes(count: number): Uint8Array {
     return this.#execution.randomBytes(count)
-  }
-
-  requireFormat(format: DataFormat): void {
-    const { databases } = this.#db.caller.server.store
-    if (databases.dataFormat >= format) return
-    throw new CacheMiss(() => databases.prepareFormat(format))
   }
 
   expectRemoval(units: number): void {

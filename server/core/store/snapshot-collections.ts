@@ -41,7 +41,6 @@ export function collectionsIn(source: Source, database: number): SnapshotStore {
     },
     random: refuse,
     randomBytes: refuse,
-    requireFormat: refuse,
     putHead: refuse,
     delHead: refuse,
     putSubkey: refuse,

@@ -1,7 +1,7 @@
 // What an RDB file holds: all databases of a server or data directory at one moment, and its function libraries.
 import { isDeepStrictEqual } from 'node:util'
 import type { Database } from '../../../lib/index.ts'
-import { features } from '../../../lib/internal/base.ts'
+import { allTimers } from '../../../lib/internal/collections.ts'
 import { databaseIndexes } from '../../core/store/store.ts'
 import { type KeyRange, pagesOf } from '../../tooling/connection/range.ts'
 import { bytesIn, itemsIn } from '../../tooling/connection/replies.ts'
@@ -79,7 +79,7 @@ async function estimateKeys(wire: Wire, databases: readonly number[]): Promise<n
 export async function datasetOfDirectory(db: Database<Buffer, Buffer>, choice: Choice): Promise<Dataset> {
   await checkChoice(db, choice, true)
   const open = async (database: number) => pagesOfSpace(db, await spaceOf(db, choice.space, database))
-  const mayExpireFields = db.dataFormat >= features.fieldExpiry.format
+  const mayExpireFields = (await db.systemBytes.keys({ ...allTimers, limit: 1 }).all()).length > 0
   if (choice.space !== undefined)
     return { databases: [0], libraries: [], estimatedKeys: undefined, mayExpireFields, open }
   const [{ storedLibraries }, { Databases }] = await Promise.all([

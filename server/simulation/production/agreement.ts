@@ -2,7 +2,6 @@
 // write is missing.
 import native from '#native'
 import type { Database } from '../../../lib/index.ts'
-import { features } from '../../../lib/internal/base.ts'
 import { checkCollections } from '../../../lib/internal/tools.ts'
 import { type Cell, execute } from '../models.ts'
 import { fold, hashText } from '../random.ts'
@@ -77,7 +76,7 @@ function checkReceipts(entries: readonly Found[]): void {
 
 /** Throws if a collection of the node is damaged. Returns their number. */
 export async function verifyCollectionsOf({ id, member, host }: ProductionNode): Promise<number> {
-  if (member === undefined || member.database.dataFormat < features.collections.format) return 0
+  if (member === undefined) return 0
   const { count, damaged, error } = await host.drain(checkCollections(member.database))
   const fault = error ?? damaged[0]?.error
   if (fault !== undefined) throw new Violation('whole collections', `On node ${id}: ${fault}`)

@@ -12,9 +12,12 @@ const range = (first: number, last: number) => Array.from({ length: last - first
 const distinct = (numbers: number[]) => [...new Set(numbers)].sort((a, b) => a - b)
 
 describe('the table', () => {
-  test('has a feature for each format and cluster version up to the newest', () => {
+  test('has a feature for each format, and for each cluster version that the last release lacks', () => {
     expect(distinct(all.map(({ format }) => format))).toEqual(range(1, newestFormat))
-    expect(distinct(all.map(({ clusterVersion }) => clusterVersion))).toEqual(range(2, newestClusterVersion))
+    const versions = distinct(all.map(({ clusterVersion }) => clusterVersion))
+    expect(versions.filter((version) => version > lastRelease.clusterVersion)).toEqual(
+      range(lastRelease.clusterVersion + 1, newestClusterVersion)
+    )
   })
 
   test('turns on all features of a format together, and the formats in their order', () => {
@@ -26,18 +29,23 @@ describe('the table', () => {
   })
 
   test('a cluster has a feature from its version on, and a single server has all', () => {
-    expect([3, 4, 5, undefined].map((version) => supports(version, features.shards))).toEqual([false, true, true, true])
+    expect([7, 8, 9, undefined].map((version) => supports(version, features.partialRoles))).toEqual([
+      false,
+      true,
+      true,
+      true
+    ])
     expect(allowedFormat(undefined)).toBe(newestFormat)
   })
 
   test('released cluster versions keep their formats and their bits in the handshake', () => {
-    expect(range(1, 6).map(allowedFormat)).toEqual([1, 1, 3, 3, 4, 5])
+    expect(range(1, 6).map(allowedFormat)).toEqual([1, 2, 3, 3, 4, 5])
     expect([0, 0b1, 0b11, 0b111, 0b1111, 0b11111].map((bits) => versionIn({ features: bits }))).toEqual(range(1, 6))
     expect(versionIn(ownVersions)).toBe(newestClusterVersion)
   })
 
-  test('a manifest of format 2 or of an unknown format has data format 1', () => {
-    expect(range(1, 5).map(dataFormatOf)).toEqual([1, 1, 3, 4, 5])
+  test('a manifest of an unknown format has data format 1', () => {
+    expect(range(1, 5).map(dataFormatOf)).toEqual([1, 2, 3, 4, 5])
     expect([undefined, Number.NaN, 0, 3.5, newestFormat + 1].map(dataFormatOf)).toEqual([1, 1, 1, 1, 1])
   })
 })
@@ -53,42 +61,26 @@ describe('the manual', () => {
   const numbersOf = (rows: string[][]) => rows.map(([number]) => Number(number))
   const numbersWith = (rows: string[][], words: string) => numbersOf(rows.filter(([, text]) => text?.includes(words)))
 
-  // The manual does not list the peer services, because they need neither a format nor `upgrade finalize`.
-  type Name = Exclude<keyof typeof features, 'peerServices'>
-  const names = Object.keys(features).filter((name) => name !== 'peerServices') as Name[]
+  type Name = keyof typeof features
+  const names = Object.keys(features) as Name[]
 
-  /** The words for each feature in versions.md, and in files.md if it needs a format. */
-  const words: Record<Name, readonly [turnedOn: string, stored?: string]> = {
-    memberChanges: ['changes of members'],
-    memberReturn: ['the return of a member'],
-    swapDatabases: ['SWAPDB'],
-    loggedExpiries: ['`expire` changes'],
-    valueFilesAndCompression: ['value files, compression', 'value files and compressed blocks'],
-    collections: ['collections', 'collections'],
-    pagedBitmaps: ['paged bitmaps', 'paged bitmaps'],
-    blockingPops: ['blocking pops'],
-    detailedAclRules: ['detailed ACL rules'],
-    shards: ['shards'],
-    indexes: ['indexes'],
-    hashAndVectorIndexes: ['indexes', 'indexes of hashes, vectors and schemas'],
-    fieldExpiry: ['the expiry of hash fields', 'hash fields with an expiry'],
-    jsonAndSearch: ['the JSON and search commands'],
-    eviction: ['eviction'],
-    followingImport: ['`import --follow`'],
-    neighbours: ['neighbouring long integers', 'neighbours in a unique index'],
-    sha256Passwords: ['passwords as SHA-256'],
-    encryptedMembers: ['encrypted members'],
-    importSourceFacts: ['the source of an open import'],
-    progressReports: ['reports of slow disks'],
-    storedNulls: ['stored nulls', 'indexes that store nulls'],
-    partialRoles: ['`+@write` without `+@read`']
+  /** The words for each feature in versions.md if the last release lacks it, and in files.md if it needs a format. */
+  const words: Record<Name, { readonly turnedOn?: string; readonly stored?: string }> = {
+    valueFilesAndCompression: { stored: 'value files and compressed blocks' },
+    collections: { stored: 'collections' },
+    indexes: {},
+    hashAndVectorIndexes: { stored: 'indexes of hashes, vectors and schemas' },
+    fieldExpiry: { stored: 'hash fields with an expiry' },
+    neighbours: { stored: 'neighbours in a unique index' },
+    storedNulls: { turnedOn: 'stored nulls', stored: 'indexes that store nulls' },
+    partialRoles: { turnedOn: '`+@write` without `+@read`' }
   }
 
   test('versions.md lists each feature that the last release lacks, with the cluster version that turns it on', () => {
     const rows = rowsOf('start/versions.md', '| cluster version |')
     expect(numbersOf(rows)).toEqual(range(lastRelease.clusterVersion + 1, newestClusterVersion).reverse())
     for (const name of names.filter((one) => features[one].clusterVersion > lastRelease.clusterVersion))
-      expect(numbersWith(rows, words[name][0]), name).toEqual([features[name].clusterVersion])
+      expect(numbersWith(rows, words[name].turnedOn ?? name), name).toEqual([features[name].clusterVersion])
   })
 
   test('versions.md has the newest numbers, and each release has the format of its cluster version', () => {
@@ -107,7 +99,7 @@ describe('the manual', () => {
     const rows = rowsOf('internals/files.md', '| format | adds |')
     expect(numbersOf(rows)).toEqual(range(2, newestFormat))
     for (const name of names) {
-      const stored = words[name][1]
+      const { stored } = words[name]
       expect(stored === undefined ? [1] : numbersWith(rows, stored), name).toEqual([features[name].format])
     }
     for (const [format, , ofLogObjects] of rows) {

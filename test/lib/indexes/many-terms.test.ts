@@ -57,7 +57,7 @@ test('the sweep of a deleted document that was written again computes the terms 
 test('a write counts the terms that it keeps', async () => {
   const { live, at, sink } = await start()
   const counter = new SliceCounter(2 * count + 1)
-  atOnce(new Derivation([live], at, at, sink, () => undefined).keyInSteps(Buffer.from('a'), counter))
+  atOnce(new Derivation([live], at, at, sink).keyInSteps(Buffer.from('a'), counter))
   expect(counter.isSliceOver).toBe(true)
   expect(sink.put.mock.calls).toEqual([])
 })
@@ -79,7 +79,7 @@ test.each([1, 3])('a write of %i unique terms writes each entry once if its read
     return get(space, key, wantsValue)
   }
   const sink = { put: vi.fn(), del: vi.fn(), deleteRange: vi.fn() }
-  const derivation = new Derivation([live], before, { ...before, source: workspace }, sink, () => undefined)
+  const derivation = new Derivation([live], before, { ...before, source: workspace }, sink)
   const misses = [...derivation.keyInSteps(Buffer.from('a'), unsliced)]
   expect([misses.length, sink.del.mock.calls.length, sink.put.mock.calls.length]).toEqual([1 + terms, terms, terms])
 })

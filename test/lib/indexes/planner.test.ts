@@ -188,7 +188,7 @@ describe('the reader of a source', () => {
     await using all = await filled()
     const { index, model, at } = all
     const source = new Workspace(at.source)
-    const derivation = new Derivation([index], at, { ...at, source }, source, () => undefined)
+    const derivation = new Derivation([index], at, { ...at, source }, source)
     change(model, (key, value) => {
       if (value === undefined) source.del(at.documents, Buffer.from(key))
       else source.put(at.documents, Buffer.from(key), Buffer.from(value))

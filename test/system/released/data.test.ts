@@ -125,17 +125,17 @@ describe('a database of the first release', () => {
   test('after its process was killed', () => check(join(directory, 'killed'), expected))
   test('restored from a backup', () => checkBackup(join(directory, 'backups'), expected))
 
-  test('grows into format 2 file by file', async () => {
+  test('gets value files after its first write, and keeps its old tables meanwhile', async () => {
     const path = join(unpacked(fixture), 'closed')
     const tables = readdirSync(path).filter((name) => name.endsWith('.sst'))
     const mixed = `${path}-mixed`
     await withDatabase(path, {}, async (db) => {
-      expect(db.describe()).not.toContain('format 2')
+      expect(db.describe()).toContain('format: 1')
       // The compaction that follows the flush replaces all old tables.
       db.on('flush', () => copyOpen(path, mixed))
       await db.put('large text', (await db.get('large text')) ?? '')
       await db.flush()
-      expect(db.describe()).toMatch(/values: 1 files.*\n.*format 2/)
+      expect(db.describe()).toMatch(/values: 1 files.*format: 5/s)
     })
     expect(tables.filter((name) => existsSync(join(mixed, name)))).not.toEqual([])
     for (const one of [mixed, path]) expect(await withDatabase(one, {}, linesOf)).toEqual(expected)

@@ -130,7 +130,7 @@ class ReplayedState {
     if (entries + rangeTombstones === 0) return this.#version
     this.#version = { ...this.#version, dataFormat: laterFormat(this.#version.dataFormat, baseFormat) }
     const { options } = this.#version
-    const layout = new Layout(settingsWith(settingsOf(), options), true, options?.spaces)
+    const layout = new Layout(settingsWith(settingsOf(), options), options?.spaces)
     const output = this.#newFile()
     const table = layout.lastingOptions(this.#version)
     const bytesMin = layout.largeValueBytes(this.#version)

@@ -4,7 +4,6 @@
 //    link of its process, and when its member is disconnected or silent. So a late message takes nothing.
 // 2. A new leader starts no wait until the members have sent theirs, and then starts the oldest first.
 
-import { features } from '../../../../lib/internal/base.ts'
 import { peerMessageBytesMax } from '../../../base/peers/messages.ts'
 import { missingArray, type Reply, sizeOf, unanswered, unknownOutcome } from '../../../base/protocol/reply.ts'
 import { leaderOf } from '../../../base/topology/view.ts'
@@ -110,11 +109,7 @@ export class LeaderWaits {
       if (view.peerMessages?.isTransferring(link.member) === true) link.silentTicks = 0
       if (++link.silentTicks >= silentTicksMax || !this.#isReachable(link)) this.#end(link)
     }
-    if (
-      ++this.#ticks % ticksPerCleaning === 0 &&
-      this.#term !== undefined &&
-      store.databases.dataFormat >= features.collections.format
-    )
+    if (++this.#ticks % ticksPerCleaning === 0 && this.#term !== undefined)
       deleteOldReplies(store).catch(() => undefined)
   }
 

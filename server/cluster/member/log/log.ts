@@ -10,7 +10,7 @@
 //    hands out later entries again once it knows that they are committed.
 
 import { isDeepStrictEqual } from 'node:util'
-import { type DataFormat, features, laterFormat, newestFormat } from '../../../../lib/internal/base.ts'
+import { baseFormat, type DataFormat, laterFormat, newestFormat } from '../../../../lib/internal/base.ts'
 import {
   type FlushedState,
   formatOfEntry,
@@ -148,7 +148,8 @@ export class MemberLog implements LogStorage {
 
   /**
    * Does the storage work of a Ready. The `ref` of a snapshot is an IncomingSnapshot whose files were received.
-   * Resolves in the order of the calls, once `responses` may be sent; without any, the write need not be durable yet.
+   * Resolves once `responses` may be sent, in the order of the calls. A write without any need not be durable yet, and
+   * may resolve earlier.
    */
   async append(append: StorageAppend): Promise<void> {
     const waits =
@@ -174,7 +175,7 @@ export class MemberLog implements LogStorage {
     for (const entry of entries) {
       // Only the record of an index needs a later format than the first write.
       const mayHaveRecords = isOfSystem(entry)
-      if (mayHaveRecords || needed < features.neighbours.format)
+      if (mayHaveRecords || needed < baseFormat)
         needed = laterFormat(needed, formatOfEntry(toLogEntry(entry), mayHaveRecords))
     }
     return needed > dataFormat ? needed : undefined

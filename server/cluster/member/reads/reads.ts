@@ -3,7 +3,7 @@
 // Linearizable reads wait for the leader's commit index. Local reads do so only if the applied state may be older than
 // their bound. Once half of the bound has passed, the index is requested in advance, so that frequent reads seldom wait.
 
-import { features, type Source, type Spans } from '../../../../lib/internal/base.ts'
+import type { Source, Spans } from '../../../../lib/internal/base.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
 import { isIoError } from '../../../../lib/internal/store.ts'
 import { deadlines } from '../../../base/topology/deadlines.ts'
@@ -100,7 +100,7 @@ export class MemberReads implements Reads {
     const applied = this.#context.applied()
     const dueMs = time.dueMs()
     // The tables do not know when the fields of hashes expire.
-    const mayExpire = (): boolean => databases.dataFormat >= features.fieldExpiry.format || member.mayExpireBy(dueMs)
+    const mayExpire = (): boolean => databases.hasExpiringFields || member.mayExpireBy(dueMs)
     const isDue = (): boolean => !time.isSet || mayExpire()
     const wasDue = isDue()
     let source = wasDue || member.damage !== undefined ? undefined : databases.source(true)

@@ -3,7 +3,7 @@
 // being built. It leaves out keys that are in transit between shards: their heads may be yet to come, or may not have
 // expired in the other shard.
 
-import { type Cancel, features, PassDriver } from '../../../../lib/internal/base.ts'
+import { type Cancel, PassDriver } from '../../../../lib/internal/base.ts'
 import { OrphanPass, type OrphanStep, orphanGcStep, type SubkeyStore } from '../../../../lib/internal/collections.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
@@ -78,7 +78,7 @@ export class LeaderOrphanGc {
 
   get #mayRun(): boolean {
     const { databases, leadership, time } = this.#context
-    return databases.dataFormat >= features.collections.format && leadership.isReady && time.isSet
+    return databases.hasSubkeys && leadership.isReady && time.isSet
   }
 
   async #step(): Promise<number> {

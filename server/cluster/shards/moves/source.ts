@@ -8,7 +8,7 @@
 // Once the fence is committed, the target may take over at any moment. So only its answer lifts the fence, and no
 // timeout does: otherwise both shards could serve the same slots.
 
-import { type Fields, features, noop } from '../../../../lib/internal/base.ts'
+import { baseFormat, type Fields, features, noop } from '../../../../lib/internal/base.ts'
 import { allSubkeys } from '../../../../lib/internal/collections.ts'
 import { slotsIn } from '../../../base/topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../../base/topology/shards/move-steps.ts'
@@ -138,7 +138,7 @@ export class MoveSource {
    */
   async #copy(target: Receiving): Promise<void> {
     // A shard of 0.8.0 may still have the cluster version of an earlier release.
-    if (target.formatMax < features.neighbours.format) throw new BrokenStream(notFinalized)
+    if (target.formatMax < baseFormat) throw new BrokenStream(notFinalized)
     const task = this.#task
     this.#entries ??= await this.#estimateEntries()
     const before = this.#inFlight.at(-1)?.progress

@@ -7,7 +7,6 @@
 import { VarveError } from '../../../../lib/index.ts'
 import {
   allowedFormat,
-  dataFormatOf,
   type Fields,
   fieldsOf,
   noBytes,
@@ -161,9 +160,6 @@ export class MoveTarget {
         { units: batchUnits }
       )
     try {
-      const format = dataFormatOf(header?.format)
-      // Any wait here lets the next batch overtake this one, and the source then has to send that again.
-      if (format > store.databases.dataFormat) await store.databases.prepareFormat(format)
       return await orIfLong(decide(), () => writeInSlices(store, writePiece).then(decide))
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_DISK_FULL') {

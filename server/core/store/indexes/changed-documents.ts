@@ -1,7 +1,7 @@
 // Finds the documents that the last writes of a workspace have changed, and derives their index entries in slices.
 
 import { DiskMiss, type Range, type Steps, type WorkCounter } from '../../../../lib/internal/base.ts'
-import { type BeforeNeighbours, Derivation, isNewValue, type StoredIndex } from '../../../../lib/internal/indexes.ts'
+import { Derivation, isNewValue, type StoredIndex } from '../../../../lib/internal/indexes.ts'
 import { isHead, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { keysAheadMax, loadEntries, withLoad } from '../load-ahead.ts'
 import { type Key, systemDatabase } from '../store.ts'
@@ -56,12 +56,12 @@ export function derivationOn(
   workspace: Workspace,
   database: number,
   indexes: readonly StoredIndex[],
-  { beforeNeighbours, onWritten }: { readonly beforeNeighbours: BeforeNeighbours } & Pick<Derivation, 'onWritten'>,
+  { onWritten }: Pick<Derivation, 'onWritten'>,
   { isOwn }: Budget
 ): Derivation {
   const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), database)
   const after = indexSourceOf(workspace.order === undefined ? workspace : workspace.upTo(), database)
-  const derivation = new Derivation(indexes, before, after, new WorkspaceSink(workspace), beforeNeighbours)
+  const derivation = new Derivation(indexes, before, after, new WorkspaceSink(workspace))
   derivation.acceptsMisfits = isOwn === true
   derivation.onWritten = onWritten
   return derivation

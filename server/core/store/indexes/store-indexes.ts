@@ -108,7 +108,7 @@ export class StoreIndexes implements Indexes {
         () => context.databases.dataBytes
       )
     const onWritten = this.deletedRanges?.pace.noteWritten ?? context.noteWritten
-    this.#hooks = { beforeNeighbours: this.#beforeNeighbours, onWritten }
+    this.#hooks = { onWritten }
   }
 
   get mayExist(): boolean {
@@ -136,10 +136,6 @@ export class StoreIndexes implements Indexes {
 
   appliedIds(): number[] {
     return this.#context.hasApplied() ? this.applied().records.map(({ id }) => id) : []
-  }
-
-  get areUnmaintained(): boolean {
-    return !supports(this.#context.member?.cluster?.version, features.indexes) && this.#context.hasApplied()
   }
 
   markUnmaintained(workspace: Workspace, isShard: boolean): void {
@@ -232,7 +228,7 @@ export class StoreIndexes implements Indexes {
     const { databases, member } = this.#context
     const definition = this.#storable(declared)
     const { name } = definition
-    const format = definition.storedNulls === 'none' ? definition.format : features.storedNulls.format
+    const { format } = features.storedNulls
     const { space } = workspace.beneath(database)
     const current = () => this.catalogIn(workspace).named(space, name) as StoredIndex
     const catalog = yield* retried(() => this.catalogIn(workspace))
@@ -243,7 +239,8 @@ export class StoreIndexes implements Indexes {
       definition,
       catalog.records.filter((record) => record.id !== replaced?.id)
     )
-    if (databases.dataFormat < format) yield new CacheMiss(() => databases.prepareFormat(format))
+    if (definition.storedNulls !== 'none' && databases.dataFormat < format)
+      yield new CacheMiss(() => databases.prepareFormat(format))
     const isLarge = yield* retried(() => exceedsStep(workspace, database, definition))
     // A sliced execution may outlast its term. An id that it reserved before the next is ready could be taken already.
     if (member?.leadership.isReady === false) throw new StoreError('NO_LEADER', noLeaderTexts.changedMeanwhile)
@@ -321,12 +318,6 @@ export class StoreIndexes implements Indexes {
         })
       }
     }
-  }
-
-  readonly #beforeNeighbours = (): void => {
-    const { databases } = this.#context
-    const { format } = features.neighbours
-    if (databases.dataFormat < format) throw new CacheMiss(() => databases.prepareFormat(format))
   }
 
   /** Returns the indexes that a write has to maintain, and marks those that nothing maintains. */

@@ -30,9 +30,7 @@ export interface Indexes {
   /** The catalog of the applied state. It may wait for the disk. */
   applied(): Catalog
   appliedIds(): number[]
-  /** Whether the stored cluster version lacks indexes. Such a cluster wrote past those that its first member had as a library. */
-  readonly areUnmaintained: boolean
-  /** Has such indexes built again. A shard cannot have a unique one. */
+  /** Has all indexes built again, because a cluster of an early version has written past them. A shard cannot have a unique one. */
   markUnmaintained(workspace: Workspace, isShard: boolean): void
   /** Whether an index may read the string at a key. */
   mayCoverValue(workspace: Workspace, database: number, key: Uint8Array, counter: WorkCounter): boolean

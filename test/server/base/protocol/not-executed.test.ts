@@ -5,7 +5,6 @@ import {
   handoverText,
   isSlotRefusal,
   lacksCommand,
-  lacksOption,
   leaderInReadOnly,
   noLeaderTexts,
   readOnlyText,
@@ -22,7 +21,7 @@ const partsOf = (text: string): [code: string, message: string] => {
 }
 
 const readOnly = "READONLY You can't write against a read only replica. The leader is [::1]:7000."
-/** The refusals of 0.3.0 and 0.4.0 after which a script is sent again. Earlier releases have no shards. */
+/** The refusals after which a script is sent again. */
 const ofSlots = [
   'TRYAGAIN Slots are being handed over to another shard. Send the request again.',
   'CLUSTERDOWN Hash slot not served'
@@ -60,7 +59,7 @@ test.each(['CLUSTERDOWN Nobody leads just now, ask again.', 'REDIRECT a:7000', r
 )
 
 test.each(['TIMEOUT', 'OUTCOME_UNKNOWN', 'EXECUTED'])('%s never allows a retry, whatever its text', (code) => {
-  const byText = [wasScriptNotExecuted, isSlotRefusal, lacksCommand, lacksOption, deniesCommand]
+  const byText = [wasScriptNotExecuted, isSlotRefusal, lacksCommand, deniesCommand]
   const messages = [...ofSlots, ...ofLeaders, 'MOVED 1 a:7000', 'ERR unknown command', 'ERR syntax error']
   expect(wasNotExecuted(code)).toBe(false)
   for (const [, message] of messages.map(partsOf)) expect(byText.filter((holds) => holds(code, message))).toEqual([])
@@ -75,14 +74,10 @@ test('a redirect names its address', () => {
 
 test.each([
   ["ERR unknown command 'VARVE.ONCE', with args beginning with: ", lacksCommand],
-  ['ERR syntax error', lacksOption],
-  ['ERR syntax error, write: CHANGES from to', lacksOption],
-  ['ERR SINCE takes a sequence, START or NOW', lacksOption],
-  ["ERR APPLY knows no 'INCRBYPX', there are PUT DEL", lacksOption],
   ["NOPERM this user has no permissions to run the 'entries' command", deniesCommand],
   ['NOPERM this user has no permissions to access one of the keys used as arguments', undefined],
   ["ERR no index is called 'unknown command' or 'syntax error'", undefined]
 ])('%s is told from other errors', (text, expected) => {
-  const holding = [lacksCommand, lacksOption, deniesCommand].filter((holds) => holds(...partsOf(text)))
+  const holding = [lacksCommand, deniesCommand].filter((holds) => holds(...partsOf(text)))
   expect(holding).toEqual(expected === undefined ? [] : [expected])
 })

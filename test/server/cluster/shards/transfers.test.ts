@@ -93,7 +93,6 @@ test('no copy takes some of the slots for all, and a refused import names its li
     await expect(betweenHandovers(shards, { attempts: 1, handoverMs: 0 }, async () => {})).rejects.toThrow(
       'The slots 0 8192-16383 have two owners or none'
     )
-    // The request of `varve export` in release 0.2.0.
     await expect(shards[0]?.wire.call('PAGE', '', '', 'KEYS', 'PIN', 'COUNT', 1)).rejects.toThrow('only a part')
   })
 })

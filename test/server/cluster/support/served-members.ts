@@ -79,7 +79,7 @@ export class ServedMembers {
 
   private constructor(
     members: Members,
-    { version = 1, ports = [0, 0, 0] }: ServedMembersOptions,
+    { version = 7, ports = [0, 0, 0] }: ServedMembersOptions,
     optionsOf: OptionsOf
   ) {
     this.members = members

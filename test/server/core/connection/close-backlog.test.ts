@@ -61,7 +61,7 @@ const member =
   (id: number) =>
   async (disk: Disk, onClosedEvent: OnEvent): Promise<Site> => {
     const syncMs = () => (disk.isStalled ? Infinity : disk.isSlow ? (1_000 * syncTicks) / ticksPerSecond : 0)
-    const cluster = await ServedMembers.start(1, { syncMs, version: 7 }, { onClosedEvent })
+    const cluster = await ServedMembers.start(1, { syncMs }, { onClosedEvent })
     return { server: cluster.server(id), tick: () => cluster.members.pass(1) }
   }
 

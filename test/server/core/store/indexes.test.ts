@@ -150,11 +150,7 @@ test('a repeated declaration writes nothing, and the fast path returns after an 
   const { call, store } = await start([['SET', 'a', user('x')], byTag])
   const { commitIndex } = store.status()
   await call(...byTag)
-  expect([store.status().commitIndex, store.databases.dataFormat < 4, store.indexes.mayExist]).toEqual([
-    commitIndex,
-    true,
-    true
-  ])
+  expect([store.status().commitIndex, store.indexes.mayExist]).toEqual([commitIndex, true])
   expect(await call('DROP', 'tag')).toBe(1)
   expect(await transaction(call, [byMail, ['COPY', 'a', 'b']])).toMatch(/^-DUPLICATE/)
   expect(await call('COPY', 'a', 'b')).toBe(1)
@@ -230,7 +226,6 @@ describe('in a cluster', () => {
     const call = await callOf(group.port(3))
     await transaction(call, [['SELECT', 4], ['SET', 'z', 1], ['SELECT', 5], byMail, ['SET', 'a', user('x')]])
     await lead(group, 2)
-    expect(group.members.store(3).databases.dataFormat).toBe(4)
     expect(await call('SET', 'b', user('x'))).toMatch(/^-DUPLICATE/)
     expect(await pipeline(call, [['COPY', 'a', 'a', 'DB', 6], ['CHECK'], ['DROP', 'mail']])).toEqual([1, 'mail:1', 1])
     await group.members.quiet()
