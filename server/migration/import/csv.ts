@@ -4,8 +4,8 @@
 // The text arrives in chunks. A row that is not complete is parsed again from its beginning, but only after the text
 // has doubled, so that the time stays proportional to the length of a long cell.
 //
-// The package csv-parse is not used: it looks at each byte in JavaScript, so that an import of wide rows has only 0.6 of
-// this rate, and less if it also reports lines and quotes.
+// The package csv-parse is not used, because with it a whole import has 0.8 of its rate for short rows and about half
+// for long ones, even if the package reports neither lines nor quotes.
 
 import type { Exit } from '../../tooling/terminal/exit.ts'
 import { lineEndsIn } from './decoding.ts'
