@@ -95,6 +95,8 @@ export async function becomeMember(
 ): Promise<MemberIdentity> {
   checkNewMember(member)
   const components = await openComponents(path, options, environmentOf, 'joining')
+  // The log has to end where the tables end, so nothing may write in the background.
+  components.orphanGc.end()
   let made: MemberIdentity
   try {
     await flushOrFail(components)
