@@ -8,7 +8,7 @@
 // Once the fence is committed, the target may take over at any moment. So only its answer lifts the fence, and no
 // timeout does: otherwise both shards could serve the same slots.
 
-import { baseFormat, type Fields, features, noop } from '../../../../lib/internal/base.ts'
+import { type Fields, features, noop } from '../../../../lib/internal/base.ts'
 import { allSubkeys } from '../../../../lib/internal/collections.ts'
 import { slotsIn } from '../../../base/topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../../base/topology/shards/move-steps.ts'
@@ -137,8 +137,8 @@ export class MoveSource {
    * pauses for the rate, or commits the fence once the scan is complete.
    */
   async #copy(target: Receiving): Promise<void> {
-    // A shard of 0.8.0 may still have the cluster version of an earlier release.
-    if (target.formatMax < baseFormat) throw new BrokenStream(notFinalized)
+    // A shard of 0.8.0 may still have the cluster version of an earlier release, without indexes and the expiry of fields.
+    if (target.formatMax < features.fieldExpiry.format) throw new BrokenStream(notFinalized)
     const task = this.#task
     this.#entries ??= await this.#estimateEntries()
     const before = this.#inFlight.at(-1)?.progress

@@ -162,11 +162,14 @@ test('a part is ended when the client has gone, or the results are too large', a
   expect(names.filter((name) => name === 'query.end')).toHaveLength(4)
 })
 
-test('a shard that has not finalized an earlier upgrade gets no slots', async () => {
+test.each([
+  [4, { outcome: 'aborted', reason: expect.stringContaining('upgrade finalize') }],
+  [5, { outcome: 'done' }]
+])('a shard that still has cluster version %i gets slots only if it can store all data', async (stored, ended) => {
   const { site } = await filled()
   const [source, target] = [site.leader('a'), site.leader('b')]
   const a = await callOf(source.port)
-  const version = vi.spyOn(target.view, 'version', 'get').mockReturnValue(4)
+  const version = vi.spyOn(target.view, 'version', 'get').mockReturnValue(stored)
   await source.shards.moves.begin({
     id: 'm',
     sourceId: source.shardId,
@@ -175,8 +178,8 @@ test('a shard that has not finalized an earlier upgrade gets no slots', async ()
     bytesPerSecond: 2 ** 30
   })
   await until(() => source.store.shard?.record?.ended.length)
-  expect(source.store.shard?.record?.ended[0]?.reason).toMatch(/upgrade finalize/)
-  expect(await a('VARVE.COUNT', 'WHERE', 'n', '>', 9)).toBe(10)
+  expect(source.store.shard?.record?.ended[0]).toMatchObject(ended)
+  await until(async () => (await a('VARVE.COUNT', 'WHERE', 'n', '>', 9)) === 10)
   version.mockRestore()
 })
 
