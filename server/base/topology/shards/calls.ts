@@ -10,9 +10,6 @@ export interface ShardMessage {
   readonly involvesAll?: boolean
 }
 
-/** The error of a leader whose release lacks the call. */
-export const unknownCall = (name: unknown): string => `The shard does not accept the request ${name}.`
-
 export interface ShardCalls {
   /** How long a shard has lately needed for a sync (ClusterView.quorumSyncMs). The time limits of its calls grow with it. */
   syncMsOf?(shardId: string): number

@@ -9,7 +9,7 @@
 
 import { fieldsOf, isCount, withinMs } from '../../../../lib/internal/base.ts'
 import { deadlines, msOf } from '../../../base/topology/deadlines.ts'
-import { type ShardCalls, type ShardMessage, unknownCall } from '../../../base/topology/shards/calls.ts'
+import type { ShardCalls, ShardMessage } from '../../../base/topology/shards/calls.ts'
 import type { Shard, ShardMember } from '../../../base/topology/shards/map.ts'
 import { parseMember } from '../../../base/topology/shards/map-parser.ts'
 import { leaderOf, leads } from '../../../base/topology/view.ts'
@@ -87,7 +87,7 @@ export class LeaderCalls implements ShardCalls {
       if (!leads(this.#context.view)) return { head: { isFollower: true, leader: this.#ownLeader() } }
       if (this.#live.muted !== undefined) throw new Error(this.#live.muted)
       const handler = this.#handlers.get(name)
-      if (handler === undefined) throw new Error(unknownCall(name))
+      if (handler === undefined) throw new Error(`The shard does not accept the request ${name}.`)
       const answer = await handler({ fields: fieldsOf(fields), bytes }, fromShardId)
       const syncMs = Math.ceil(
         fromShardId === this.#live.ownId ? this.#slowestMs : (this.#context.view.quorumSyncMs ?? 0)
