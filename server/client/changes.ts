@@ -325,7 +325,7 @@ function changeOf(fields: readonly ReplyValue[], { keyEncoding, valueEncoding }:
 }
 
 function pointOf(token: ReplyValue | undefined): ResumePoint {
-  const point = resumePointOf(bytesOrNone(token)?.toString())
+  const point = resumePointOf(bytesOrNone(token ?? null)?.toString())
   if (point === undefined) throw new ClientError('PROTOCOL', 'The server answered CHANGES without a token.')
   return point
 }

@@ -5,6 +5,7 @@ import { restore } from '../../../lib/index.ts'
 import { type Effective, parseConfig } from '../../../server/base/config/load.ts'
 import { storedOptionsOf } from '../../../server/base/config/stored-options.ts'
 import { type Change, Client } from '../../../server/client/index.ts'
+import { changes as changesCommand } from '../../../server/core/commands/keys/changes.ts'
 import type { Position } from '../../../server/core/store/change-log.ts'
 import { DatabaseStore, type DatabaseStoreOptions } from '../../../server/core/store/stand-alone.ts'
 import type { ServerOptions } from '../../../server/start/server.ts'
@@ -211,6 +212,20 @@ test('a feed sends its token, so another server refuses it at the same sequence'
   const feed = one.client.changes(past)
   await all(feed)
   expect(await codeOf(all(other.client.changes({ since: feed.token, follow: false })))).toBe('HISTORY_GONE')
+})
+
+test('a reply without a token ends the feed', async () => {
+  const { client, view } = await start()
+  const command = view.commands.get(changesCommand.name) as Required<typeof changesCommand>
+  const { serve } = command
+  using _ = vi.spyOn(command, 'serve').mockImplementation((caller, args, ...rest) => {
+    const words = args.filter((word) => String(word) !== 'WITHTOKENS')
+    return serve(caller, words, ...rest)
+  })
+  await expect(all(client.changes({ since: 'start', follow: false }))).rejects.toMatchObject({
+    code: 'PROTOCOL',
+    message: expect.stringContaining('without a token')
+  })
 })
 
 test('a feed takes encodings, names a value that it cannot decode, and passes it with the next call', async () => {
