@@ -12,7 +12,7 @@ import { Pool } from './pool.ts'
 export interface FeedRequest {
   readonly range: readonly RequestArgument[]
   /** The options of CHANGES that select what a reply has, such as WITHTOKENS. */
-  readonly newerWords: readonly RequestArgument[]
+  readonly replyOptions: readonly RequestArgument[]
   readonly follows: boolean
   /** Ends the feed, and closes its connections. */
   readonly signal: AbortSignal
@@ -34,11 +34,11 @@ export class ChangePages {
 
   /** Without a point, it reads from the oldest change that is kept. With `isBrief`, it hardly waits for a new one. */
   async read(point: ResumePoint | number | undefined, isBrief = false): Promise<ReplyValue> {
-    const { signal, range, newerWords, follows } = this.#request
+    const { signal, range, replyOptions, follows } = this.#request
     const { timeoutMs, silenceMs, targets, environment } = this.#settings
     const block = follows ? ['BLOCK', Math.ceil(Math.min(isBrief ? 1 : blockMsMax, timeoutMs / 4, silenceMs / 4))] : []
     const since = typeof point === 'object' ? encodeToken(point) : (point ?? 'START')
-    const request = encodeRequest(['CHANGES', 'SINCE', since, ...range, ...block, ...newerWords])
+    const request = encodeRequest(['CHANGES', 'SINCE', since, ...range, ...block, ...replyOptions])
     const endMs = environment.monotonicMs() + timeoutMs
     const first = point === undefined && targets.length > 1 ? await this.#withLongestHistory() : undefined
     for (let refusals = 0; ; ) {
@@ -72,12 +72,12 @@ export class ChangePages {
 
   /** Infinity if the member keeps no change of the range. A silent member takes at most half of the feed's timeout. */
   async #oldestSequenceAt(target: Target): Promise<number> {
-    const { signal, range, newerWords } = this.#request
+    const { signal, range, replyOptions } = this.#request
     const { shard: _, ...settings } = this.#settings
     const timeoutMs = Math.ceil(Math.min(settings.connectTimeoutMs, settings.timeoutMs / 4))
     const pool = await Pool.open({ ...settings, targets: [target], timeoutMs, connectTimeoutMs: timeoutMs })
     try {
-      const request = encodeRequest(['CHANGES', 'SINCE', 'START', ...range, 'COUNT', 1, ...newerWords])
+      const request = encodeRequest(['CHANGES', 'SINCE', 'START', ...range, 'COUNT', 1, ...replyOptions])
       const [change] = listOf(listOf(await pool.submit(request, true, { signal }))[1])
       return change === undefined ? Number.POSITIVE_INFINITY : numberOf(listOf(change)[1])
     } finally {

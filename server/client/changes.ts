@@ -104,7 +104,7 @@ export class ChangeFeed<Key = string, Value = string> {
     const range = rangeOf(options, keyEncoding)
     this.#request = {
       range: ['RANGE', ...(range === undefined ? ['\0', '\0'] : boundsOf(range))],
-      newerWords: ['WITHTOKENS', 'WITHCOLLECTIONS'],
+      replyOptions: ['WITHTOKENS', 'WITHCOLLECTIONS'],
       follows: follow,
       signal: this.#ending.signal
     }

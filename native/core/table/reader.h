@@ -85,8 +85,8 @@ class TableReader : public std::enable_shared_from_this<TableReader> {
   }
 
   // *Read work* is what the table has cost reads that also had to search older tables. It is
-  // counted in bytes, so that it can be compared with the cost of a merge: searching a block takes
-  // about as long as merging 4096 bytes. Concurrent reads may lose a little of the count.
+  // counted in bytes, so that it can be compared with the cost of a merge: searching a block counts
+  // as much as merging 4096 bytes. Concurrent reads may lose a little of the count.
   static constexpr uint64_t kFilterWork = 64, kBlockWork = 4096;
   void AddReadWork(uint64_t bytes) const {
     constexpr uint64_t kAlarmStep = 16 << 10;

@@ -64,7 +64,7 @@ export class MergedFeed {
   constructor(shards: Shards, settings: Settings, request: FeedRequest, since: string | ResumePoint) {
     this.#shards = shards
     this.#settings = settings
-    this.#request = { ...request, newerWords: [...request.newerWords, 'WITHMOVES'] }
+    this.#request = { ...request, replyOptions: [...request.replyOptions, 'WITHMOVES'] }
     if (typeof since === 'string' && since !== 'now' && since !== 'start') this.#resume(since)
     request.signal.addEventListener('abort', () => this.#wake())
     this.#begun = this.#begin(since)
@@ -133,10 +133,10 @@ export class MergedFeed {
    * precede later writes.
    */
   async #askEnds(beginsNow: boolean): Promise<Map<string, ResumePoint>> {
-    const { signal, range, newerWords, follows } = this.#request
+    const { signal, range, replyOptions, follows } = this.#request
     const { directory } = this.#shards
     const limits = new Limits(this.#settings, { signal })
-    const bytes = encodeRequest(['CHANGES', 'SINCE', 'NOW', ...range, ...newerWords])
+    const bytes = encodeRequest(['CHANGES', 'SINCE', 'NOW', ...range, ...replyOptions])
     const ask = async (id: string): Promise<[string, ResumePoint]> => {
       try {
         return [

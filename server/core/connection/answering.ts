@@ -11,9 +11,9 @@
 // for a slow disk, the finished replies are sent before the next wait, because a client gives up after a long silence.
 //
 // One group runs at a time: `#pending` holds it if it is a burst, and `#group` otherwise. Three flags carry the outcome of
-// a group to later ones. For example, a leader gets `GET a`, `KEYS *` and `GET b` in one chunk, as three groups. The first
-// waits for a read barrier. The other two had arrived before that wait began, so the barrier also shows every write that they
-// must see. `isConfirmed` records this, and they need no barrier of their own. A commit on this member does the same. The
+// a group to later ones. For example, a leader gets `GET a`, `SELECT 1` and `GET b` in one chunk, as three groups. The first
+// waits for a read barrier. `GET b` had arrived before that wait began, so the barrier also shows every write that it
+// must see. `isConfirmed` records this, and it needs no barrier of its own. A commit on this member does the same. The
 // flag is cleared by the next chunk, and by a request that may write, because that write may run on another member. But
 // suppose that a closed connection still had writes to run when the first group began to wait. These may be committed after
 // the barrier, and later reads must see them. Then `#mayConfirm` is false, and the next group waits again. The third flag

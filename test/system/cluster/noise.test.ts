@@ -1,6 +1,5 @@
 // Puts three member processes under heavy load: overwrites that cause flushes and compactions, values of 8 MiB, and
-// listings of a million keys, all at once. Every request must succeed, and the leader must not change. The benchmark
-// `noise` checks the delays of the event loops, and the default election timeout.
+// listings of a million keys, all at once. Every request must succeed, and the leader must not change.
 
 import { expect, test } from 'vitest'
 import { fillKeys, makeNoise, metricsOf } from '../../../scripts/support/noise.mjs'
