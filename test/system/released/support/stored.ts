@@ -28,6 +28,10 @@ export function unpackStored<Replies = Exchange[]>(name: string): { directory: s
   return { directory, replies: JSON.parse(readFileSync(join(directory, 'replies.json'), 'utf8')) }
 }
 
+/** The cluster version that a member has stored. */
+export const versionIn = (directory: string): number =>
+  JSON.parse(readFileSync(join(directory, 'cluster.json'), 'utf8')).formatVersion
+
 /** Sends the requests in their order on one connection, and returns them with the replies of this server. */
 export async function repeatAt(server: Reachable, exchanges: readonly Exchange[]): Promise<Exchange[]> {
   await using wire = await connectTo(server)
