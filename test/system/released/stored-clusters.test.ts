@@ -1,20 +1,19 @@
 // A stopped cluster of each release starts whole in this version, on other ports, and raises its cluster version to
 // that of the last release. test/fixtures/members.mjs says what it holds.
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { lastRelease, releaseOf, releases } from '../../../scripts/support/releases.mjs'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
 import { built } from './support/builds.ts'
-import { type Exchange, repeatAt, repliesAt, storedNames, unpackStored } from './support/stored.ts'
+import { type Exchange, repeatAt, repliesAt, storedNames, unpackStored, versionIn } from './support/stored.ts'
 
 const password = 'secret'
 const patiently = { timeout: 60_000, interval: 100 }
 
 const asAdmin = ({ port }: Node) => ({ port, password })
-const versionIn = (directory: string): number =>
-  JSON.parse(readFileSync(join(directory, 'cluster.json'), 'utf8')).formatVersion
+const versionsOf = ({ nodes }: ClusterProcesses): number[] => nodes.map(({ directory }) => versionIn(directory))
 
 /** The release that has founded the cluster of an archive. */
 const founderOf = (name: string) => releaseOf(name.split('-')[1] as string)
@@ -50,15 +49,23 @@ async function expectWritten(cluster: ClusterProcesses, value: string): Promise<
 
 /** A cluster below version 5 has not maintained the index, which still had `old` for the key. */
 async function expectRaised(cluster: ClusterProcesses, name: string): Promise<void> {
-  const versions = () => cluster.nodes.map(({ directory }) => versionIn(directory))
-  await expect.poll(versions, patiently).toEqual(Array(3).fill(lastRelease.clusterVersion))
+  await expect.poll(() => versionsOf(cluster), patiently).toEqual(Array(3).fill(lastRelease.clusterVersion))
   for (const node of cluster.nodes) {
     const write = () => repliesAt(asAdmin(node), 'SELECT 5', 'HSET hash field value', 'HGET hash field')
     await expect.poll(write, patiently).toEqual(['OK', expect.stringMatching(/^[01]$/), 'value'])
     if (founderOf(name).clusterVersion < 4) continue
     const counts = () => repliesAt(asAdmin(node), 'VARVE.COUNT WHERE mail = old', 'VARVE.COUNT WHERE mail = new')
     await expect.poll(counts, patiently).toEqual(['0', '1'])
+    const verify = () => repliesAt(asAdmin(node), 'VARVE.INDEX VERIFY mail')
+    await expect.poll(verify, patiently).toEqual([expect.stringMatching(/^ok,1,entries,\d+,missing,0,extra,0/)])
+    const duplicate = () => repliesAt(asAdmin(node), 'SET bob {"mail":"new"}')
+    await expect.poll(duplicate, patiently).toEqual([expect.stringContaining("unique index 'mail'")])
   }
+}
+
+async function command(cluster: ClusterProcesses, ...words: string[]) {
+  const login = ['--port', String((await cluster.leader()).port), '--user', 'default']
+  return await varve(['cluster', ...words, ...login], { env: { VARVE_PASSWORD: password } })
 }
 
 async function restartAll(cluster: ClusterProcesses, program?: string): Promise<void> {
@@ -78,7 +85,7 @@ test('each release has a stored cluster', () => {
 })
 
 test.each(storedNames('cluster'))(
-  '%s is whole on every member, takes writes, is raised, and restarts',
+  '%s is whole on every member, takes writes, is raised, restarts, and is finalized',
   async (name) => {
     const started = await startStored(name)
     await using cluster = started.cluster
@@ -89,12 +96,13 @@ test.each(storedNames('cluster'))(
     await restartAll(cluster)
     await expectWritten(cluster, 'first')
     await expectWhole(cluster, started.replies)
+
+    await expect.poll(() => command(cluster, 'upgrade', 'finalize'), patiently).toMatchObject({ code: 0 })
+    await expect.poll(() => versionsOf(cluster), patiently).toEqual(Array(3).fill(newestClusterVersion))
     await expectWritable(cluster, 'second')
-    const verify = async () =>
-      varve(['cluster', 'verify', '--port', String((await cluster.leader()).port), '--user', 'default'], {
-        env: { VARVE_PASSWORD: password }
-      })
-    await expect.poll(async () => (await verify()).stdout, patiently).toContain('all 3 members hold the same data')
+    await expectWhole(cluster, started.replies)
+    const verified = async () => (await command(cluster, 'verify')).stdout
+    await expect.poll(verified, patiently).toContain('all 3 members hold the same data')
   }
 )
 
