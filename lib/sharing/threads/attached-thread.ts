@@ -66,7 +66,6 @@ class AttachedThread implements AccessRules {
   #isOutdated = true
   #hasOwnerClosed = false
   #hasPort = true
-  /** What the owner has answered last. */
   /** Why the engine could not move to the state after the last replies. */
   #lag: unknown
 

@@ -3,7 +3,9 @@ import { expect, test, vi } from 'vitest'
 import { PassDriver } from '../../../lib/base/pass-driver.ts'
 import { putFlags } from '../../../lib/base/source.ts'
 import { systemPrefixesOf } from '../../../lib/bytes/system-keys.ts'
-import { type Database, open } from '../../../lib/index.ts'
+import { lookForCollections } from '../../../lib/components/presence.ts'
+import { Database } from '../../../lib/database/database.ts'
+import { open } from '../../../lib/index.ts'
 import { batchesOf } from '../../../lib/member/member.ts'
 import { scratch } from '../../support/directory.ts'
 
@@ -48,6 +50,26 @@ test('an open finds the orphans of a collection whose head is gone', async () =>
   await db.compact()
   expect(await subkeys()).toBe(0)
 })
+
+test.each([
+  [100, 2, [false, false]],
+  [100, 3, [false, false]],
+  [50_000, 2, [true, false]],
+  [50_000, 3, [true, true]]
+])(
+  'the look passes few deleted entries, and takes many for present (%i with prefix %i)',
+  async (count, prefix, facts) => {
+    await using db = await open(scratch(), { compression: 'none' })
+    // It keeps merges from dropping the tombstones.
+    using _ = db.snapshot()
+    await db.writeBatch((batch) => {
+      for (let i = 0; i < count; i++) batch.del(0, Buffer.from(`${String.fromCharCode(prefix)}${i} of the deleted`))
+    }, false)
+    await db.flush()
+    await lookForCollections(Database.componentsOf(db))
+    expect(factsOf(db)).toEqual(facts)
+  }
+)
 
 test('a member finds a timer behind other operations, and takes no other key for one', () => {
   const prefixesWith = (...keys: Buffer[]): number => {
