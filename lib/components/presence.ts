@@ -14,7 +14,8 @@ const storedKeyOf = (key: string): Buffer => bytesOf(String.fromCharCode(systemS
 
 /** Estimates the size of a range of the system space in the tables, without waiting for the disk. */
 function tableBytesIn(tree: LsmTree, start: string, end: string): number {
-  const [first, last] = [storedKeyOf(start), storedKeyOf(end)]
+  const first = storedKeyOf(start)
+  const last = storedKeyOf(end)
   let bytes = 0
   for (const { number, keyFirst, keyLast } of tree.openTables()) {
     if (last.compare(keyFirst) <= 0 || first.compare(keyLast) > 0) continue
