@@ -151,8 +151,7 @@ export class ClusterMember implements Store {
     const leadership = new Leadership({ ...options, id: member.identity.memberId, syncMs: this.#syncMs })
     this.#leadership = leadership
     this.#leaseClock = config.reads === 'lease' ? new LeaseClock(nowMs, tickMs) : undefined
-    const reads = new ReadIndex({ ask: () => this.#requestIndex(), nowMs, atEnd, syncMs: this.#syncMs }, log.applied)
-    this.#readIndex = reads
+    this.#readIndex = new ReadIndex({ ask: () => this.#requestIndex(), nowMs, atEnd, syncMs: this.#syncMs }, 0)
     const driver = this.#makeDriver()
     this.#driver = driver
     const time = this.#makeTime()
@@ -166,7 +165,7 @@ export class ClusterMember implements Store {
       databases,
       driver,
       leadership,
-      reads,
+      reads: this.#readIndex,
       time,
       disks,
       applied: log.applied,
@@ -189,6 +188,7 @@ export class ClusterMember implements Store {
     this.fullFollower = this.#makeFullFollower()
     this.#maintenance = this.#makeMaintenance()
     this.participation = this.#makeParticipation()
+    this.#releaseReads()
     this.#handlePeerMessages()
     this.reads = this.#makeReads()
     this.changes = databases.changes
@@ -353,7 +353,9 @@ export class ClusterMember implements Store {
   #makeReads(stalenessMsMax?: number): Reads {
     const parts = { member: this.#member, databases: this.databases, time: this.time, leadership: this.#leadership }
     const state = { applied: () => this.#applied, stalenessMs: () => this.stalenessMs, refresh: () => this.refresh() }
-    return new MemberReads({ ...parts, ...state }, stalenessMsMax)
+    const hasUnmaintainedIndexes = (): boolean =>
+      this.participation?.raise.mayHaveUnmaintainedIndexes === true && this.databases.hasIndexes()
+    return new MemberReads({ ...parts, ...state, hasUnmaintainedIndexes }, stalenessMsMax)
   }
 
   #makeParticipation(): Participation | undefined {
@@ -739,7 +741,12 @@ export class ClusterMember implements Store {
     this.#writes.appliedUpTo(index)
     if (changesSystem) this.#readRecords()
     this.participation?.applied(entries)
-    if (this.participation?.raise.isDue !== true) this.#readIndex.applied(index)
+    this.#releaseReads()
     this.time.answerWaiting()
+  }
+
+  /** No entry counts as applied for the reads until the cluster version is raised. */
+  #releaseReads(): void {
+    if (this.participation?.raise.isDue !== true) this.#readIndex.applied(this.#applied)
   }
 }

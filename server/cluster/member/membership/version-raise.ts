@@ -3,7 +3,8 @@
 //   first entry of the term ─▶ mark the indexes that nothing has maintained ─▶ member list with the new version
 //
 // 1. Until that member list is applied, decisions, linearizable reads and all other changes of the members wait. So all
-//    entries of the earlier release are applied before the first one that uses a later feature.
+//    entries of the earlier release are applied before the first one that uses a later feature. Local reads wait only
+//    if the member has an index that nothing has maintained.
 // 2. Only members of this release take part until then (transport/peer-handshakes.ts), so no other leader writes between
 //    the two steps.
 // 3. A step that fails is repeated, also by the next leader.
@@ -38,6 +39,11 @@ export class VersionRaise {
     return this.#version < oldestServedVersion
   }
 
+  /** A cluster without indexes has written past those that its first member had as a library. */
+  get mayHaveUnmaintainedIndexes(): boolean {
+    return !supports(this.#version, features.indexes)
+  }
+
   /** Another member list is applied. */
   update(): void {
     const { member, leadership } = this.#context
@@ -55,8 +61,7 @@ export class VersionRaise {
   }
 
   async #raise(): Promise<void> {
-    // A cluster without indexes has written past those that its first member had as a library.
-    if (!supports(this.#version, features.indexes)) await this.#context.markUnmaintained()
+    if (this.mayHaveUnmaintainedIndexes) await this.#context.markUnmaintained()
     await this.#changes.raiseVersion()
   }
 }

@@ -24,7 +24,9 @@ export interface MemberReadsContext {
   readonly applied: () => LogIndex
   /** The maximum age of the applied state. */
   readonly stalenessMs: () => number
-  /** Resolves with the leader's commit index once that entry is applied and no table is damaged. */
+  /** Whether the applied state has an index that lacks writes, and is not marked as such yet. */
+  readonly hasUnmaintainedIndexes: () => boolean
+  /** Resolves with the leader's commit index once that entry is applied and neither a table nor an index is faulty. */
   readonly refresh: () => Promise<LogIndex>
 }
 
@@ -46,9 +48,9 @@ export class MemberReads implements Reads {
   }
 
   barrier(): Promise<LogIndex> | undefined {
-    const { member, stalenessMs, refresh } = this.#context
+    const { member, stalenessMs, hasUnmaintainedIndexes, refresh } = this.#context
     const boundMs = this.#stalenessMsMax
-    if (boundMs === undefined || member.damage !== undefined) return refresh()
+    if (boundMs === undefined || member.damage !== undefined || hasUnmaintainedIndexes()) return refresh()
     if (boundMs === Number.POSITIVE_INFINITY) return undefined
     const ageMs = stalenessMs()
     if (ageMs > boundMs / 2) this.#refreshAhead()

@@ -1,23 +1,38 @@
 // A cluster whose stored version is below 7 raises it by itself, before it serves.
-import { expect, test, vi } from 'vitest'
+import { EventEmitter, once } from 'node:events'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { newestClusterVersion } from '../../../../lib/base/features.ts'
+import { open } from '../../../../lib/index.ts'
 import { findingsOf } from '../../../../server/base/topology/health/findings.ts'
 import type { ClusterMember } from '../../../../server/base/topology/view.ts'
 import { MembershipChanges } from '../../../../server/cluster/member/membership/changes.ts'
 import type { Answered } from '../../../../server/cluster/member/membership/discovery.ts'
 import { checkedVersion } from '../../../../server/cluster/member/membership/earlier-cluster.ts'
 import { type ListedMember, memberListOf } from '../../../../server/cluster/member/membership/member-list.ts'
+import { ReadIndex } from '../../../../server/cluster/member/reads/read-index.ts'
 import { outdatedFault, TransportFault } from '../../../../server/cluster/transport/fault.ts'
 import { ownVersions } from '../../../../server/cluster/transport/handshake.ts'
+import { Transport } from '../../../../server/cluster/transport/transport.ts'
 import { Site } from '../support/site.ts'
 import { planCluster } from '../support/stored-versions.ts'
 import { identityOf, memberOf, transportOf } from '../support/transports.ts'
 
-async function siteOf(version: number, numbers = [1, 2, 3]): Promise<Site> {
+async function siteOf(version: number, numbers = [1, 2, 3], hasIndex = false): Promise<Site> {
   const site = await Site.empty()
+  if (hasIndex) {
+    await using db = await open(site.directory(1), { valueEncoding: 'json' })
+    await db.index('n', 'n').ready
+  }
   const founders = numbers.map((n) => ({ directory: site.directory(n), peerPort: site.ports[n] as number }))
-  await planCluster(version, founders)
+  await planCluster(version, founders, hasIndex)
   return site
+}
+
+/** Each attempt to propose the new version fails, after the indexes were marked. */
+function preventRaise() {
+  const raising = vi.spyOn(MembershipChanges.prototype, 'raiseVersion').mockRejectedValue(new Error('Not yet.'))
+  onTestFinished(() => raising.mockRestore())
+  return raising
 }
 
 test.each([1, 2, 3, 4, 5, 6])('version %i becomes 7 although the members start one after another', async (version) => {
@@ -52,7 +67,7 @@ test('a new cluster from the copy of a raised member has the newest one', async 
 
 test('writes, reads and finalize wait for the raise, which the next leader repeats', async () => {
   const site = await siteOf(4)
-  const raising = vi.spyOn(MembershipChanges.prototype, 'raiseVersion').mockRejectedValue(new Error('Not yet.'))
+  const raising = preventRaise()
   await site.startAll(1, 2, 3)
   const versionAfter = async (work: Promise<unknown>, n: number) => work.then(() => site.node(n).view.version)
   const leader = await site.atLeader(async ({ view }) => Number(view.ownId))
@@ -68,6 +83,72 @@ test('writes, reads and finalize wait for the raise, which the next leader repea
   expect((await early).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
   expect(await Promise.all(reads)).toEqual([7, 7])
   expect(await site.get(others[0] as number, 'key')).toBeUndefined()
+})
+
+test('a follower that restarts with all entries before the raise answers no read until then', async () => {
+  const site = await siteOf(4, [1, 2, 3], true)
+  const pause = new EventEmitter()
+  const raising = preventRaise().mockImplementation(async () => void (await once(pause, 'end')))
+  const answering = vi.spyOn(ReadIndex.prototype, 'answered')
+  onTestFinished(() => answering.mockRestore())
+  await site.startAll(1, 2, 3)
+  await site.until(() => raising.mock.calls.length > 0)
+  const leader = await site.atLeader(async (node) => node)
+  const n = leader === site.node(3) ? 2 : 3
+  await site.until(() => site.node(n).store.status().commitIndex >= leader.store.status().commitIndex)
+  await site.node(n).store.database.flush()
+  await site.stop(n)
+  const { store, view } = await site.start(n)
+  const version = site.atLeader(() => store.refresh()).then(() => view.version)
+  await site.until(() => answering.mock.calls.some(([states]) => states.length > 0))
+  raising.mockRestore()
+  pause.emit('end')
+  expect(await version).toBe(7)
+})
+
+test.each([
+  [4, true, 7],
+  [4, false, 4],
+  [5, true, 5]
+])('at version %i (with an index: %s), a local read begins at version %i', async (version, hasIndex, expected) => {
+  const site = await siteOf(version, [1], hasIndex)
+  const raising = preventRaise()
+  const { store, view } = await site.start(1, { peers: [] })
+  const reads = store.readsAt({ reads: 'local' })
+  const seen = site.atLeader(async () => reads.barrier()).then(() => view.version)
+  await site.until(() => raising.mock.calls.length > 10)
+  raising.mockRestore()
+  expect(await seen).toBe(expected)
+  await site.put('key', 'value')
+  expect(reads.barrier()).toBeUndefined()
+})
+
+test('the raise continues after a stop that followed the mark of the indexes', async () => {
+  const site = await siteOf(4, [1], true)
+  const raising = preventRaise()
+  await site.start(1, { peers: [] })
+  await site.until(() => raising.mock.calls.length > 0)
+  await site.stop(1)
+  raising.mockRestore()
+  const { view } = await site.start(1, { peers: [] })
+  await site.put('key', 'value')
+  expect(view.version).toBe(7)
+})
+
+test.each([
+  [6, 2],
+  [7, 0],
+  [newestClusterVersion, 0]
+])('at version %i, a member asks %i peers before it opens its database', async (version, count) => {
+  const site = await siteOf(version)
+  const exchange = vi.spyOn(Transport.prototype, 'exchange')
+  onTestFinished(() => exchange.mockRestore())
+  await site.start(3)
+  await site.stop(3)
+  exchange.mockClear()
+  const asked: number[] = []
+  await site.start(3, { onOpen: () => void asked.push(exchange.mock.calls.length) })
+  expect(asked).toEqual([count])
 })
 
 test('a member of 0.6.0 shows in the health, and prevents even a forced finalize', async () => {
