@@ -128,15 +128,24 @@ async function promote(name: string, flags: ClientFlags): Promise<void> {
   else print(`${name} votes`)
 }
 
+/**
+ * A leader of the release before cannot see that it is outdated, and accepts the command without a change. It may only
+ * take the step that an upgrade needs first.
+ */
+function refuseOutdated({ member, members }: ClusterState, versionBefore: number | undefined): void {
+  const known = members.find(({ name }) => name === member)?.version ?? 1
+  if (known < newestClusterVersion && known === versionBefore)
+    throw exit(exitCodes.failed, `Member ${member} runs an older varve. Upgrade it first.`)
+}
+
 async function finalize(flags: ClientFlags & { readonly force?: boolean }): Promise<void> {
   const leader = await Leader.find(flags)
   const before = await leader.state()
-  const known = before.members.find(({ name }) => name === before.member)?.version ?? 1
-  // A leader of the release before cannot see that it is outdated. It may only take the step that an upgrade needs first.
-  if (known < newestClusterVersion && known === before.version)
-    throw exit(exitCodes.failed, `Member ${before.member} runs an older varve. Upgrade it first.`)
+  refuseOutdated(before, before.version)
   await leader.call('FINALIZE', ...(flags.force ? ['FORCE'] : []))
-  const { version } = await leader.state()
-  if (flags.json) printJson({ ok: true, version })
-  else print(`the cluster has version ${version}`)
+  const after = await leader.state()
+  // Another member may have become the leader in between.
+  refuseOutdated(after, before.version)
+  if (flags.json) printJson({ ok: true, version: after.version })
+  else print(`the cluster has version ${after.version}`)
 }

@@ -1,8 +1,9 @@
 // This release beside 0.8.0: a running cluster whose version is below 7, and the refusals of `finalize`.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { newestClusterVersion } from '../../../lib/base/features.ts'
+import { Leader } from '../../../server/tooling/connection/leader.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { planCluster } from '../../server/cluster/support/stored-versions.ts'
 import { clusterScratch } from '../../server/support/stalls.ts'
@@ -118,6 +119,18 @@ test('finalize refuses while a member runs 0.8.0, leads with it, has gone back t
     await lead(cluster, leader)
     await expectRefusal('Member 3 runs an older varve', '--force')
   }
+  // The leadership passes to 0.8.0 after the command has asked for the state.
+  const calling = vi.spyOn(Leader.prototype, 'call').mockImplementation(async function (
+    this: Leader,
+    ...words: string[]
+  ) {
+    calling.mockRestore()
+    await lead(cluster, third)
+    return this.call(...words)
+  })
+  await lead(cluster, first)
+  expect(await command(first, 'upgrade', 'finalize', '--force')).toMatchObject({ code: 1, stdout: '' })
+  calling.mockRestore()
   await restart(third)
   await restart(third, released)
   await expectRefusal('Member 3 runs an older varve', '--force')
@@ -128,4 +141,22 @@ test('finalize refuses while a member runs 0.8.0, leads with it, has gone back t
   await expect
     .poll(() => command(first, 'upgrade', 'finalize'), patiently)
     .toMatchObject({ code: 0, stdout: `the cluster has version ${newestClusterVersion}\n` })
+})
+
+test('a member of 0.8.0 that returns after a forced finalize is refused with the advice to upgrade it', async () => {
+  const { program: released } = await built('0.8.0')
+  await using cluster = await ClusterProcesses.start({ program: released })
+  const [first, second, third] = cluster.nodes as [Node, Node, Node]
+  for (const node of cluster.nodes) await cluster.kill(node)
+  await Promise.all([first, second].map((node) => cluster.restart(node)))
+  await expect.poll(() => command(first, 'upgrade', 'finalize', '--force'), patiently).toMatchObject({ code: 0 })
+  expect(await say(first, 'SET a later')).toBe('OK')
+  const returning = cluster.restart(third, released).catch(() => undefined)
+  for (const node of [first, third])
+    await expect.poll(() => node.process.output, patiently).toMatch(/Upgrade varve on node \W+3\W/)
+  expect(await onlineAt(first)).toBe(2)
+  await cluster.kill(third)
+  await returning
+  await cluster.restart(third)
+  expect(await say(third, 'GET a')).toBe('later')
 })
