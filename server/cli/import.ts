@@ -344,7 +344,7 @@ function refusal({ item, error }: Failure, input: Input, stored: number): unknow
     return bad(`the entries from this ${first} on are refused. ${messageOf(error).replace(/\.$/, '')}`)
   }
   if (codeOf(error) === 'ERR_ELEMENT') return bad(messageOf(error))
-  return codeOf(error) === 'ERR_REPLY' ? bad(`the server answered: ${messageOf(error)}`) : error
+  return codeOf(error) === 'ERR_REPLY' ? bad(`the server answered: ${messageOf(error).replace(/\.$/, '')}`) : error
 }
 
 const withStored = (fault: Exit, target: Target): Exit =>

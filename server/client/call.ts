@@ -1,6 +1,7 @@
 // Call: one request and its state: waiting, sent or settled. Reply, timeout and signal may all settle it; the first one
 // counts.
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
+import type { Target } from './endpoints.ts'
 import { type ClientError, outcomeUnknown } from './errors.ts'
 import type { ClientSession } from './session.ts'
 
@@ -10,6 +11,12 @@ export interface CallOptions {
   /** Rejects the call when it is aborted. A request that was already sent may still be executed. */
   readonly signal?: AbortSignal
 }
+
+/**
+ * The server that has caused an error. It is no property of the error, because its TLS options have secrets.
+ * @internal
+ */
+export const failedTargets = new WeakMap<Error, Target>()
 
 /** @internal */
 export class Call {
@@ -31,6 +38,8 @@ export class Call {
   /** The request changes nothing, so it can be sent again when its reply is lost. */
   readonly isRead: boolean
   readonly promise: Promise<ReplyValue>
+  /** The server to which it was last sent. */
+  target: Target | undefined
   /** How often the connection of a read broke. */
   losses = 0
   /** How often a server refused the call because it was not the leader. A refused call was not executed. */
@@ -65,6 +74,7 @@ export class Call {
 
   reject(error: ClientError): void {
     if (!this.#settle()) return
+    if (this.target !== undefined && !failedTargets.has(error)) failedTargets.set(error, this.target)
     const isUnknown = this.isInDoubt && error.code !== 'OUTCOME_UNKNOWN'
     this.#reject(
       isUnknown

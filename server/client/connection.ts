@@ -5,10 +5,10 @@ import { noBytes, onAbort } from '../../lib/internal/base.ts'
 import { lookupCause } from '../../lib/internal/names.ts'
 import { endpointText } from '../base/net/addresses.ts'
 import { withKeepAlive } from '../base/net/keep-alive.ts'
-import { lacksCommand } from '../base/protocol/not-executed.ts'
+import { lacksCommand, wasNotExecuted } from '../base/protocol/not-executed.ts'
 import { ReplyError, type ReplyValue } from '../base/protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../base/protocol/resp-requests.ts'
-import { Call } from './call.ts'
+import { Call, failedTargets } from './call.ts'
 import { Channel, ChannelError, type EndReason } from './channel.ts'
 import { type Target, unshardedId } from './endpoints.ts'
 import { ClientError, errorOfReply } from './errors.ts'
@@ -43,6 +43,15 @@ function dependsOnShards({ session, request }: Call, reply: ReplyValue): boolean
   return request[5] === 0x38 && request.toString('latin1', 0, 16) === '*3\r\n$8\r\nDELRANGE'
 }
 
+/**
+ * The first refusal within a transaction says more than the reply to EXEC. If the server has discarded the transaction
+ * because of its content, the result is EXECABORT, followed by that refusal.
+ */
+function replyOfTransaction(refusal: ReplyError, end: ReplyValue): ReplyError {
+  const isDiscarded = end instanceof ReplyError && end.code === 'EXECABORT' && !wasNotExecuted(refusal.code)
+  return isDiscarded ? new ReplyError(`EXECABORT ${refusal.code} ${refusal.message}`) : refusal
+}
+
 export class Connection {
   readonly #socket: Socket
   readonly #channel: Channel<Call>
@@ -53,7 +62,7 @@ export class Connection {
   #shardId = unshardedId
   /** A repeated HELLO, which tells whether the server has become a shard, and the replies that wait for it. */
   #probe: { readonly hello: Call; readonly held: (readonly [Call, ReplyValue])[] } | undefined
-  /** The first refusal within the transaction that is being answered. It says more than EXECABORT. */
+  /** The first refusal within the transaction that is being answered. See `replyOfTransaction`. */
   #refusal: ReplyError | undefined
   /** Number of the requests without a reply that are not reads. */
   unansweredWrites = 0
@@ -102,6 +111,7 @@ export class Connection {
     } catch (error) {
       const cause = connection.#end ?? error
       connection.destroy(cause instanceof ClientError ? cause : unreachable(target, String(cause), cause))
+      if (connection.#end !== undefined) failedTargets.set(connection.#end, target)
       throw connection.#end
     } finally {
       release()
@@ -150,6 +160,7 @@ export class Connection {
   /** REQUIRES: isOpen. */
   send(call: Call): void {
     call.state = 'sent'
+    call.target = this.#target
     if (!call.isRead) this.unansweredWrites++
     for (let left = call.queuedCount; left > 0; left--) this.#channel.send(queued)
     this.#channel.send(call)
@@ -230,7 +241,7 @@ export class Connection {
       if (received instanceof ReplyError) this.#refusal ??= received
       return
     }
-    const reply = this.#refusal ?? received
+    const reply = this.#refusal === undefined ? received : replyOfTransaction(this.#refusal, received)
     this.#refusal = undefined
     if (call === this.#probe?.hello) {
       this.#greetedBy(reply)
@@ -279,6 +290,3 @@ export function unreachable(target: Target, why: string, cause?: unknown): Clien
   failedTargets.set(error, target)
   return error
 }
-
-/** The server of each error of `unreachable`. It is no property of the error, because its TLS options have secrets. */
-export const failedTargets = new WeakMap<Error, Target>()

@@ -102,6 +102,11 @@ export interface Settings {
   readonly database?: number | undefined
   /** Calls do not wait while all members of their shard are down. Only the command line sets it. */
   readonly failsWhenDown?: boolean
+  /**
+   * A call with a slot is sent again after any refusal that has not executed it, for at least this long. Only the command
+   * line sets it, which has one unanswered call for each slot, so that no call can overtake a refused one.
+   */
+  readonly refusalsMs?: number
   /** Set for the connections to one shard. */
   readonly shard?: ShardPlace
   /** Is called when a server says that it belongs to a shard. */

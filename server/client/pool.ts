@@ -78,12 +78,12 @@ export class Pool {
 
   /**
    * Resolves after the first connection is open, and rejects if that fails. The other connections open in the
-   * background.
+   * background. The signal ends the first attempt. REQUIRES: with a signal, there is only one address.
    */
-  static async open(settings: Settings): Promise<Pool> {
+  static async open(settings: Settings, signal?: AbortSignal): Promise<Pool> {
     const pool = new Pool(settings)
     const [first, ...others] = pool.#entries
-    if (first !== undefined) await pool.#connectFirst(first)
+    if (first !== undefined) await pool.#connectFirst(first, signal)
     for (const entry of others) void pool.#keepConnecting(entry)
     return pool
   }
@@ -102,10 +102,10 @@ export class Pool {
   }
 
   /** Tries each address once. */
-  async #connectFirst(entry: PoolEntry): Promise<void> {
+  async #connectFirst(entry: PoolEntry, signal?: AbortSignal): Promise<void> {
     for (let left = this.#endpoints.count - 1; ; left--) {
       try {
-        await this.#connect(entry)
+        await this.#connect(entry, signal)
         return
       } catch (error) {
         if (left <= 0) throw error
@@ -381,10 +381,10 @@ export class Pool {
       if (connection !== undefined && isSame(connection.target, silent)) connection.destroy(error)
   }
 
-  async #connect(entry: PoolEntry): Promise<void> {
+  async #connect(entry: PoolEntry, signal?: AbortSignal): Promise<void> {
     const { shard } = this.#settings
     if (shard !== undefined) this.#endpoints.update(shard.targets())
-    const connection = await this.#openAny(entry)
+    const connection = await this.#openAny(entry, signal)
     const { target } = connection
     if (this.#closing !== undefined) {
       await connection.close()
@@ -406,12 +406,12 @@ export class Pool {
   }
 
   /** A follower is no substitute for a silent leader, because it would name that leader again. */
-  async #openAny(entry: PoolEntry): Promise<Connection> {
+  async #openAny(entry: PoolEntry, given?: AbortSignal): Promise<Connection> {
     const { current, others, hasLeader } = this.#endpoints
     const discard = (connection: Connection): undefined => void connection.close()
     try {
       const connection = await hedged(this.#settings.environment, {
-        first: (signal) => this.#open(entry, current, signal),
+        first: (signal) => this.#open(entry, current, given ?? signal),
         others: others.map((target) => async (signal) => {
           if (this.#closing !== undefined) return undefined
           const other = await this.#open(entry, target, signal)
@@ -433,12 +433,20 @@ export class Pool {
     }
     const events: ConnectionEvents = {
       onReply: () => this.#onReply(entry, connection),
-      onAnswer: (call, reply) => this.#retries.answered(call, reply, move, connection.isSharded),
+      onAnswer: (call, reply) => {
+        this.#retries.answered(call, reply, move, connection.isSharded)
+        if (call.refusal !== undefined && this.#isRefusedTooLong(call)) call.reject(call.refusal)
+      },
       onQuiet: () => void this.#check(target),
       onEnd: (unanswered, error) => this.#onEnd(entry, connection, unanswered, error)
     }
     const connection: Connection = await Connection.open(this.#settings, target, events, signal)
     return connection
+  }
+
+  #isRefusedTooLong({ movedMs }: Call): boolean {
+    const { refusalsMs, environment } = this.#settings
+    return refusalsMs !== undefined && environment.monotonicMs() - movedMs >= refusalsMs
   }
 
   /** Connects until it succeeds or the client closes. It pauses first unless the previous connection worked. */

@@ -201,7 +201,7 @@ export class Directory {
     this.#asked.add(address)
     let pool: Pool | undefined
     try {
-      pool = await Pool.open({ ...this.#settings, targets: [target], poolSize: 1, database: 0 })
+      pool = await Pool.open({ ...this.#settings, targets: [target], poolSize: 1, database: 0 }, signal)
       const map = mapIn(await pool.submit(mapRequest, true, { timeoutMs: connectTimeoutMs }))
       this.#failed.add(address)
       return this.#learn(map, () => this.#isSuccessor(target))

@@ -7,7 +7,7 @@
 // 3. If the shard answers a later call instead, as after an aborted move, a read is repeated. A write has overtaken the
 //    refused writes, which therefore reject.
 // 4. A barrier holds the later calls that it covers, and with them the rest of their slots' calls.
-import { redirectIn, wasScriptNotExecuted } from '../../base/protocol/not-executed.ts'
+import { redirectIn, wasNotExecuted, wasScriptNotExecuted } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { busy, ClientError, closedBefore, isRedirect } from '../errors.ts'
 import type { RoutedRequest, ServerGroup } from '../group.ts'
@@ -39,6 +39,8 @@ interface Job {
   readonly promise: Promise<ReplyValue>
   readonly settle: (outcome: CallOutcome) => void
   stopWatching?: () => void
+  /** Since when it has been refused. Only with `refusalsMs`. */
+  refusedMs?: number
 }
 
 interface SlotQueue {
@@ -154,7 +156,7 @@ export class SlotQueues {
     const { isRead, key, order } = job.request
     const isRepeatable = isRead || key !== undefined
     const isOwnError = error !== undefined && isRedirect(error) && isErrorOfScript(job.request, error)
-    if (error !== undefined && !isOwnError && (isRedirect(error) || (error.code === 'CLOSED' && !this.isClosing))) {
+    if (error !== undefined && !isOwnError && this.#isSentAgain(job, error)) {
       // The server knows better where a command has its keys.
       const named = redirectIn(error.reply, error.message)?.slot
       const next = named === undefined ? queue : this.#queueOf(named)
@@ -173,6 +175,16 @@ export class SlotQueues {
     if (error === undefined || isOwnError || ['OUTCOME_UNKNOWN', 'REPLY_LOST', 'REFUSED'].includes(error.code))
       for (const earlier of passed) this.#drop(queue, earlier, overtaken())
     job.settle(outcome)
+  }
+
+  #isSentAgain(job: Job, error: ClientError): boolean {
+    const { refusalsMs, environment } = this.#settings
+    if (error.code === 'CLOSED') return !this.isClosing
+    if (refusalsMs === undefined) return isRedirect(error)
+    const nowMs = environment.monotonicMs()
+    // A pool passes on a redirect at once, but other refusals only after its own attempts.
+    job.refusedMs ??= isRedirect(error) ? nowMs : job.request.startMs
+    return wasNotExecuted(error.reply ?? '') && nowMs - job.refusedMs < refusalsMs
   }
 
   #hold(queue: SlotQueue, job: Job): void {

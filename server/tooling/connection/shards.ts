@@ -130,8 +130,11 @@ export async function connectTo(shard: Shard, server: Target): Promise<ShardWire
   const cause =
     fault?.message ??
     'It has not told its addresses yet, or other servers answer there: start it, and check that it reaches etcd.'
-  throw exit(fault?.exitCode ?? exitCodes.connection, `The shard "${shard.name}" cannot be used. ${cause}`)
+  throw unusable(shard, exit(fault?.exitCode ?? exitCodes.connection, cause))
 }
+
+export const unusable = ({ name }: Shard, { exitCode, message }: Exit): Exit =>
+  exit(exitCode, `The shard "${name}" cannot be used. ${message}`)
 
 /** Does the work at the leader of a shard, and repeats it while a member refuses it because it does not lead. */
 export function atLeaderOf<T>(shard: Shard, server: Target, work: (member: ShardWire) => Promise<T>): Promise<T> {

@@ -1,12 +1,18 @@
 // ShardsTarget: an import writes each key to the shard of its slot, and functions to all shards. The slot queues of
-// varve/client follow the redirects, and keep the order of the writes to a slot. This file bounds what is unanswered.
+// varve/client follow moves and elections. This file bounds what is unanswered, and makes requests of the writes.
+//
+// Each slot has at most one unanswered request, so no write can overtake one that a shard has refused. The writes that
+// arrive meanwhile follow together, as one transaction.
 
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import { encodeRequest } from '../../../base/protocol/resp-requests.ts'
+import { slotOf } from '../../../base/topology/slots.ts'
 import type { Target as Endpoint } from '../../../client/endpoints.ts'
 import type { ClientError } from '../../../client/errors.ts'
+import type { Settings } from '../../../client/options.ts'
 import { Directory } from '../../../client/shards/directory.ts'
 import { SlotQueues } from '../../../client/shards/slot-queues.ts'
+import { itemsIn } from '../../../tooling/connection/replies.ts'
 import { faultOf, routingSettings } from '../../../tooling/connection/shard-routing.ts'
 import type { ShardWire } from '../../../tooling/connection/shards.ts'
 import { replyError } from '../../../tooling/connection/wire.ts'
@@ -16,17 +22,34 @@ import { commandsBySlot, isSelect } from '../read-redis.ts'
 import { loadLibrary, requestsOf, type WriteRequest } from './server.ts'
 import type { Failure, Target } from './target.ts'
 
+interface Write {
+  readonly item: Item
+  readonly requests: readonly WriteRequest[]
+  readonly bytes: number
+  /** Whether it counts its item as stored. */
+  readonly isLast: boolean
+}
+
+interface Routing {
+  readonly settings: Settings
+  readonly directory: Directory
+  readonly queues: SlotQueues
+  /** For each slot with an unanswered request, the writes that follow it. */
+  readonly waiting: Map<number, Write[]>
+}
+
 /** With more unanswered writes, the garbage collector takes noticeably more time. */
 const windowMax = { writes: 2_048, bytes: 4 * 2 ** 20 } as const
-/** The time limit of a write, for each window of bytes that it takes or waits for. */
-const windowMs = 60_000
+const refusalsMs = 60_000
+const multi = encodeRequest(['MULTI'])
+const exec = encodeRequest(['EXEC'])
 
 export class ShardsTarget implements Target {
   stored = 0
   failure: Failure | undefined
   readonly #shards: readonly ShardWire[]
   /** By the database that their connections have selected. */
-  readonly #routings: { readonly directory: Directory; readonly queues: SlotQueues }[] = []
+  readonly #routings: Routing[] = []
   readonly #open = { writes: 0, bytes: 0 }
   #database: number
   #lastOrder = 0
@@ -46,7 +69,8 @@ export class ShardsTarget implements Target {
   send(item: Item): void {
     if (isEntry(item)) {
       this.#database = item.db ?? this.#database
-      this.#write(item, requestsOf(item), isLastPart(item))
+      const key = typeof item.key === 'string' ? Buffer.from(item.key) : item.key
+      this.#add(slotOf(key), item, requestsOf(item), isLastPart(item))
     } else if (!isCommand(item)) {
       this.#loading = loadLibrary(
         this.#shards.map(({ wire }) => wire),
@@ -60,8 +84,8 @@ export class ShardsTarget implements Target {
       this.#database = Number(String(item.words[1]))
       this.stored++
     } else {
-      const parts = [...commandsBySlot(item).values()]
-      for (const words of parts) this.#write(item, [words], words === parts.at(-1))
+      const parts = [...commandsBySlot(item)]
+      for (const [at, [slot, words]] of parts.entries()) this.#add(slot, item, [words], at === parts.length - 1)
     }
   }
 
@@ -90,47 +114,89 @@ export class ShardsTarget implements Target {
     if (this.failure === undefined || item.line < this.failure.item.line) this.failure = { item, error }
   }
 
-  #queues(): SlotQueues {
-    let routing = this.#routings[this.#database]
+  #routingOf(database: number): Routing {
+    let routing = this.#routings[database]
     if (routing === undefined) {
       const { shard, target } = this.#shards[0] as ShardWire
-      const settings = routingSettings({ ...target, database: this.#database })
+      const settings = routingSettings({ ...target, database }, refusalsMs)
       const directory = new Directory(settings, shard.id, settings.targets[0] as Endpoint)
-      routing = { directory, queues: new SlotQueues(settings, directory) }
-      this.#routings[this.#database] = routing
+      routing = { settings, directory, queues: new SlotQueues(settings, directory), waiting: new Map() }
+      this.#routings[database] = routing
     }
-    return routing.queues
+    return routing
   }
 
-  /** Several requests are one transaction. `isLast`: whether they count their item as stored. */
-  #write(item: Item, requests: readonly WriteRequest[], isLast: boolean): void {
+  #add(slot: number, item: Item, requests: readonly WriteRequest[], isLast: boolean): void {
+    let bytes = 0
+    for (const words of requests) for (const word of words) bytes += 8 + (typeof word === 'number' ? 0 : word.length)
+    this.#open.writes++
+    this.#open.bytes += bytes
+    const write = { item, requests, bytes, isLast }
+    const routing = this.#routingOf(this.#database)
+    const waiting = routing.waiting.get(slot)
+    if (waiting === undefined) void this.#sendAll(routing, slot, [write])
+    else waiting.push(write)
+  }
+
+  async #sendAll(routing: Routing, slot: number, waiting: Write[]): Promise<void> {
+    routing.waiting.set(slot, waiting)
+    for (let writesMax = Number.POSITIVE_INFINITY; waiting.length > 0; ) {
+      const writes = waiting.splice(0, writesMax)
+      const requests = writes.length === 1 ? (writes[0] as Write).requests : writes.flatMap((write) => write.requests)
+      try {
+        const reply = await this.#submit(routing, requests)
+        const replies = requests.length === 1 ? [] : itemsIn(reply)
+        let next = 0
+        for (const write of writes) {
+          const refusal = replies.slice(next, next + write.requests.length).find((one) => one instanceof ReplyError)
+          next += write.requests.length
+          this.#end(write, refusal && replyError(refusal))
+        }
+      } catch (caught) {
+        const error = caught as ClientError
+        const isDiscarded = error.reply === 'EXECABORT'
+        if (writes.length > 1 && (isDiscarded || error.reply === 'CROSSSLOT')) {
+          // One of the writes is refused, or they are too large together.
+          waiting.unshift(...writes)
+          writesMax = 1
+        } else {
+          const fault = isDiscarded ? replyError(new ReplyError(error.message)) : faultOf(error, routing.directory.map)
+          // After a lost reply, the later writes could leave a gap.
+          const dropped = error.reply === undefined ? waiting.splice(0) : []
+          for (const write of [...writes, ...dropped]) this.#end(write, fault)
+        }
+      }
+    }
+    routing.waiting.delete(slot)
+  }
+
+  /** Several requests are one transaction. */
+  #submit({ settings, queues }: Routing, requests: readonly WriteRequest[]): Promise<ReplyValue> {
     const args = requests[0] as WriteRequest
     const queuedCount = requests.length === 1 ? 0 : 1 + requests.length
-    const bytes =
-      queuedCount === 0 ? encodeRequest(args) : Buffer.concat([['MULTI'], ...requests, ['EXEC']].map(encodeRequest))
-    this.#open.writes++
-    this.#open.bytes += bytes.length
-    const end = (error: Error | undefined): void => {
-      if (error !== undefined) this.#fail(item, error)
-      else if (isLast) this.stored++
-      this.#open.writes--
-      this.#open.bytes -= bytes.length
-      this.#wake?.()
-    }
-    const options = { timeoutMs: windowMs * Math.ceil(this.#open.bytes / windowMax.bytes) }
+    const bytes = queuedCount === 0 ? encodeRequest(args) : Buffer.concat([multi, ...requests.map(encodeRequest), exec])
+    // The request may wait behind all that is unanswered, and a single value may take many windows.
+    const options = { timeoutMs: settings.timeoutMs * Math.ceil(this.#open.bytes / windowMax.bytes) }
     const order = ++this.#lastOrder
     const startMs = performance.now()
-    this.#queues()
-      .submit({ args, bytes, queuedCount, isRead: false, needsLeader: true, key: undefined, options, order, startMs })
-      .then(
-        (reply) => end(refusalIn(reply)),
-        (error: ClientError) => end(faultOf(error))
-      )
+    return queues.submit({
+      args,
+      bytes,
+      queuedCount,
+      isRead: false,
+      needsLeader: true,
+      key: undefined,
+      options,
+      order,
+      startMs
+    })
   }
-}
 
-/** The first error in the reply to EXEC. */
-function refusalIn(reply: ReplyValue): Error | undefined {
-  const refusal = Array.isArray(reply) ? reply.find((item) => item instanceof ReplyError) : undefined
-  return refusal && replyError(refusal)
+  #end({ item, bytes, isLast }: Write, error: Error | undefined): void {
+    if (error !== undefined) this.#fail(item, error)
+    else if (isLast) this.stored++
+    this.#open.writes--
+    this.#open.bytes -= bytes
+    this.#wake?.()
+  }
 }

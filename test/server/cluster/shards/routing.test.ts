@@ -1,10 +1,14 @@
 // The import and the commands for keys, with the routing of the client.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { handoverText, noLeaderTexts } from '../../../../server/base/protocol/not-executed.ts'
+import { encodeRequest } from '../../../../server/base/protocol/resp-requests.ts'
 import { leaderOf } from '../../../../server/base/topology/view.ts'
+import { Connection } from '../../../../server/client/connection.ts'
 import type { Item } from '../../../../server/migration/import/read.ts'
 import { ShardsTarget } from '../../../../server/migration/import/targets/shards.ts'
 import { withShards } from '../../../../server/tooling/connection/shards.ts'
 import { Wire } from '../../../../server/tooling/connection/wire.ts'
+import { atEnd } from '../../../support/cleanup.ts'
 import { run } from '../../cli/support/in-process.ts'
 import { useCheapHashes } from '../../support/users.ts'
 import { ServedShards, until } from './support/served-shards.ts'
@@ -50,6 +54,66 @@ test('commands and transactions run once and in order, although their slot and i
   expect(String(await wire.call('LRANGE', '{a}replaced', 0, -1))).toBe('299,last')
 })
 
+/** Has the server answer the first attempts of a command with an error, in place of executing it. */
+function refuse(line: string, refusal: string, times: number): void {
+  const { send } = Connection.prototype
+  const spy = vi.spyOn(Connection.prototype, 'send').mockImplementation(function (this: Connection, call) {
+    const isRefused = call.request.equals(encodeRequest(line.split(' '))) && times-- > 0
+    call.bytes = isRefused ? encodeRequest(['EVAL', 'return redis.error_reply(ARGV[1])', 0, refusal]) : call.request
+    send.call(this, call)
+  })
+  atEnd(() => spy.mockRestore())
+}
+
+test.each([
+  ['an aborted move', `TRYAGAIN ${handoverText}`, 1],
+  ['an election between two writes', `CLUSTERDOWN ${noLeaderTexts.none}`, 1],
+  ['a long election', `CLUSTERDOWN ${noLeaderTexts.none}`, 20]
+])('an import outlasts %s, although the shard would execute its later writes', async (_, refusal, times) => {
+  const site = await ServedShards.start({ a: 1 })
+  refuse('RPUSH a 1', refusal, times)
+  await withImport(site, async (target) => {
+    for (const line of ['RPUSH a 1', 'RPUSH b 1', 'RPUSH a 2', 'RPUSH a 3']) target.send(command(line))
+    await target.drain()
+    expect([target.failure, target.stored]).toEqual([undefined, 4])
+  })
+  await using wire = await Wire.connect({ host, port: site.leader('a').port })
+  expect(String(await wire.call('LRANGE', 'a', 0, -1))).toBe('1,2,3')
+})
+
+test.each([
+  ['RPUSH a', 'ERR'],
+  ['RENAME a b', 'CROSSSLOT'],
+  ['INCR a', 'WRONGTYPE']
+])('among the writes to one slot, only %s fails, and the others run once', async (faulty, word) => {
+  const site = await ServedShards.start({ a: 1 })
+  await withImport(site, async (target) => {
+    const lines = ['RPUSH a 1', 'RPUSH a 2', faulty, 'RPUSH a 3']
+    for (const [line, words] of lines.entries()) target.send({ ...command(words), line })
+    await target.drain()
+    expect(target.failure).toMatchObject({ item: { line: 2 }, error: { word } })
+    expect(target.stored).toBe(3)
+  })
+  await using wire = await Wire.connect({ host, port: site.leader('a').port })
+  expect(String(await wire.call('LRANGE', 'a', 0, -1))).toBe('1,2,3')
+})
+
+test('the errors of another shard name its member', async () => {
+  const site = await ServedShards.start({ a: 1, b: 1 })
+  await site.move('a', 'b', upper)
+  const env = { VARVE_PASSWORD: 'a long password' }
+  const [a, b] = [site.member('a').port, site.member('b').port]
+  const allow = async (port: number, ...rules: string[]): Promise<void> => {
+    await using wire = await Wire.connect({ host, port })
+    await wire.call('ACL', 'SETUSER', 'ann', 'on', `>${env.VARVE_PASSWORD}`, '~*', '+@all', ...rules)
+  }
+  const get = async () => (await run(['get', 'a', '--user', 'ann', '--port', String(a)], { env })).stderr
+  await allow(a)
+  expect(await get()).toContain(`The shard "b" cannot be used. The server at ${host}:${b} refuses the login: `)
+  await allow(b, '-get')
+  expect(await get()).toContain(`The server at ${host}:${b} answered: this user has no permissions`)
+})
+
 test('a refused collection leaves its key as it was, and names the refusal', async () => {
   const site = await ServedShards.start({ a: 1 })
   const flags = ['--port', String(site.leader('a').port)]
@@ -90,7 +154,9 @@ test('an import waits for the replies to many writes, or to a few large ones', a
 test('a shard that is down fails its own keys, with the exit code of a connection', async () => {
   const site = await ServedShards.start({ a: 1, b: 1 })
   await site.move('a', 'b', upper)
-  const down = expect.stringContaining(`Nothing listens at ${host}:${site.member('b').port}`)
+  const down = expect.stringContaining(
+    `The shard "b" cannot be used. Nothing listens at ${host}:${site.member('b').port}`
+  )
   await withImport(site, async (target) => {
     await site.member('b').stop()
     for (const line of ['SET a 1', 'SET b 1']) target.send(command(line))
