@@ -45,15 +45,19 @@ interface Job {
 
 interface SlotQueue {
   readonly slot: number
-  readonly held: Set<Job>
+  held: Set<Job>
   /** The held writes that a shard has refused. */
-  readonly refused: Set<Job>
+  refused: Set<Job>
   group: ServerGroup | undefined
   sentCount: number
   refusal: ClientError | undefined
   tries: number
   isPaused: boolean
 }
+
+/** Most queues never hold a job, so they share this set, which stays empty. */
+const noJobs = new Set<Job>()
+const including = (jobs: Set<Job>, job: Job): Set<Job> => (jobs === noJobs ? new Set<Job>() : jobs).add(job)
 
 /** A closing client waits for a slot only through this many pauses. */
 const closingTriesMax = 8
@@ -120,9 +124,16 @@ export class SlotQueues {
   #queueOf(slot: number): SlotQueue {
     let queue = this.#queues.get(slot)
     if (queue === undefined) {
-      const held = new Set<Job>()
-      const refused = new Set<Job>()
-      queue = { slot, held, refused, group: undefined, sentCount: 0, refusal: undefined, tries: 0, isPaused: false }
+      queue = {
+        slot,
+        held: noJobs,
+        refused: noJobs,
+        group: undefined,
+        sentCount: 0,
+        refusal: undefined,
+        tries: 0,
+        isPaused: false
+      }
       this.#queues.set(slot, queue)
     }
     return queue
@@ -161,7 +172,7 @@ export class SlotQueues {
       const named = redirectIn(error.reply, error.message)?.slot
       const next = named === undefined ? queue : this.#queueOf(named)
       job.limits.obstacle = next.refusal = error
-      if (!isRepeatable) next.refused.add(job)
+      if (!isRepeatable) next.refused = including(next.refused, job)
       this.#hold(next, job)
       if (next !== queue) this.#advance(next)
       return
@@ -188,7 +199,7 @@ export class SlotQueues {
   }
 
   #hold(queue: SlotQueue, job: Job): void {
-    queue.held.add(job)
+    queue.held = including(queue.held, job)
     this.#heldBytes += job.request.bytes.length
     job.stopWatching = job.limits.watch((error) => this.#drop(queue, job, error))
   }
