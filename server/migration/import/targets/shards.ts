@@ -38,8 +38,8 @@ interface Routing {
   readonly waiting: Map<number, Write[]>
 }
 
-/** With more unanswered writes, the garbage collector takes noticeably more time. */
-const windowMax = { writes: 2_048, bytes: 4 * 2 ** 20 } as const
+/** With more unanswered writes, many would meet another of their slot. */
+const windowMax = { writes: 4_096, bytes: 4 * 2 ** 20 } as const
 const refusalsMs = 60_000
 const multi = encodeRequest(['MULTI'])
 const exec = encodeRequest(['EXEC'])

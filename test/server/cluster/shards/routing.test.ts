@@ -4,8 +4,10 @@ import { handoverText, noLeaderTexts } from '../../../../server/base/protocol/no
 import { encodeRequest } from '../../../../server/base/protocol/resp-requests.ts'
 import { leaderOf } from '../../../../server/base/topology/view.ts'
 import { Connection } from '../../../../server/client/connection.ts'
+import { Router } from '../../../../server/client/router.ts'
 import type { Item } from '../../../../server/migration/import/read.ts'
 import { ShardsTarget } from '../../../../server/migration/import/targets/shards.ts'
+import { routingSettings } from '../../../../server/tooling/connection/shard-routing.ts'
 import { withShards } from '../../../../server/tooling/connection/shards.ts'
 import { Wire } from '../../../../server/tooling/connection/wire.ts'
 import { atEnd } from '../../../support/cleanup.ts'
@@ -98,6 +100,13 @@ test.each([
   expect(String(await wire.call('LRANGE', 'a', 0, -1))).toBe('1,2,3')
 })
 
+test.each(['TRYAGAIN', 'CLUSTERDOWN'])('%s is final once the time for refusals is over', async (reply) => {
+  const site = await ServedShards.start({ a: 1 })
+  refuse('INCR a', `${reply} later`, 1)
+  const router = await Router.open(routingSettings({ host, port: site.leader('a').port }, 0))
+  await expect(router.call(['INCR', 'a']).finally(() => router.close())).rejects.toMatchObject({ reply })
+})
+
 test('the errors of another shard name its member', async () => {
   const site = await ServedShards.start({ a: 1, b: 1 })
   await site.move('a', 'b', upper)
@@ -137,7 +146,7 @@ test('a refused collection leaves its key as it was, and names the refusal', asy
 test('an import waits for the replies to many writes, or to a few large ones', async () => {
   const site = await ServedShards.start({ a: 1 })
   for (const [size, count] of [
-    [1, 2_048],
+    [1, 4_096],
     [2 ** 20, 4]
   ] as const) {
     await withImport(site, async (target) => {
