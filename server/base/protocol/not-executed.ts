@@ -72,10 +72,6 @@ export function redirectIn(
 export const readOnlyText = (leader: string): string =>
   `READONLY You can't write against a read only replica. The leader is ${leader}.`
 
-/** The address of the leader in the reply of `readOnlyText`. Returns undefined for other replies. */
-export const leaderInReadOnly = (code: string, message: string): string | undefined =>
-  code === 'READONLY' ? /(\S+:\d+)\.?$/.exec(message)?.[1] : undefined
-
 // After the following replies, a client sends the request in a form that the server accepts.
 
 /** Whether the server lacks the command, as Redis lacks those of varve. */

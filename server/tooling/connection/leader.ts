@@ -1,5 +1,5 @@
 // Leader: sends the requests of one command to the leader of a cluster, whichever member the flags name. Unlike
-// ShardRouter it needs no map, so it also serves clusters without shards, and it never uses a follower.
+// `atLeaderOf` it needs no map, so it also serves clusters without shards, and it never uses a follower.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readOnlyText, sendToLeaderText } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'

@@ -5,7 +5,6 @@ import {
   handoverText,
   isSlotRefusal,
   lacksCommand,
-  leaderInReadOnly,
   noLeaderTexts,
   readOnlyText,
   redirectIn,
@@ -69,7 +68,6 @@ test('a redirect names its address', () => {
   expect(redirectIn(...partsOf('MOVED 0 [::1]:7000'))).toEqual({ slot: 0, address: '[::1]:7000' })
   expect(redirectIn(...partsOf('REDIRECT 10.0.0.1:7000'))).toEqual({ slot: undefined, address: '10.0.0.1:7000' })
   expect(redirectIn(...partsOf('ERR 1 a:7000'))).toBeUndefined()
-  expect(leaderInReadOnly(...partsOf(readOnly))).toBe('[::1]:7000')
 })
 
 test.each([
