@@ -255,7 +255,8 @@ test.each(['its end', 'close'])('compact waits without a timer in a pause of the
   const machine = new Machine(1)
   const settle = settlerOf(machine)
   const db = await machine.run(machine.open({}))
-  await machine.run(db.hash('h').set('a', '1'))
+  // Only a large collection can leave orphans.
+  await machine.run(db.hash('h').set('a', '1'.repeat(100_000)))
   const resume = db.pauseOrphanGc()
   let isOver = false
   const compacting = db.compact().catch(ignore)

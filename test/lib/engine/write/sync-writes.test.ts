@@ -94,14 +94,14 @@ describe('order', () => {
 
   test('they follow short calls of collections, and refuse to overtake a long one', async () => {
     const { machine, db } = await onMachine()
-    // The first collection waits for the manifest.
-    const first = db.list('jobs').push('a')
+    const many = Array.from({ length: 20_000 }, (_, i) => `job ${i}`)
+    const first = db.list('jobs').pushMany(many)
     expect(thrownBy(() => db.delSync('jobs'))).toMatchObject(wouldBlock)
     db.putSync('other', '1')
     await machine.run(first.then(() => db.type('jobs')))
     const second = db.list('jobs').push('b')
     db.putSync('jobs', 'text')
-    expect([await machine.run(second), db.getSync('jobs')]).toEqual([2, 'text'])
+    expect([await machine.run(second), db.getSync('jobs')]).toEqual([many.length + 1, 'text'])
   })
 
   test('a feed reports them in their place', async () => {

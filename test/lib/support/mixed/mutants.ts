@@ -16,8 +16,8 @@ export const mixedMutants: readonly Mutant[] = [
   mutant(
     'forgets its options, so that tools erase the history',
     'lib/options/stored-options.ts',
-    'isFormat1 ? withoutSpaces : stored',
-    '{}'
+    'changedOptions(stored, endsExpiries',
+    'changedOptions({}, endsExpiries'
   ),
   mutant(
     'loses the compression of a space',

@@ -146,17 +146,18 @@ test('with readFrom follower, a client reads its own writes, and uses the leader
   expect(await client.get('n')).toBe('5')
 })
 
-test('members get formats 3 and 4 with the first data that needs them, from the log or from a snapshot', async () => {
+test('members learn of large collections and of expiring fields, from the log or from a snapshot', async () => {
   const { members, leader, other, bySnapshot } = await start(small)
   const ask = await askAt(leader)
-  const formats = () => members.nodes.map(({ store }) => store?.databases.dataFormat)
+  const facts = () =>
+    members.nodes.map(({ store }) => [store?.databases.hasSubkeys, store?.databases.hasExpiringFields])
   await ask('SET s 1')
-  expect(formats()).toEqual([1, 1, 1])
-  await bySnapshot(() => ask('HSET h f v'))
+  expect(facts()).toEqual(Array(3).fill([false, false]))
+  await bySnapshot(() => ask(`HSET h f v large ${'v'.repeat(20_000)}`))
   await other.refresh()
-  expect(formats()).toEqual([3, 3, 3])
+  expect(facts()).toEqual(Array(3).fill([true, false]))
   await bySnapshot(() => ask('HEXPIRE h 86400 FIELDS 1 f'))
   await other.refresh()
-  expect(formats()).toEqual([4, 4, 4])
+  expect(facts()).toEqual(Array(3).fill([true, true]))
   expect(await (await askAt(other))('HGET h f')).toBe('$1 v')
 })
