@@ -8,7 +8,7 @@
 // 4. A report whose history has diverged (term-history.ts) is about another copy of the cluster, and does not count.
 
 import type { Member } from '../../../../lib/internal/member.ts'
-import type { Entry, LogIndex, NodeId, PeerMessage as RaftMessage } from '../../raft/types.ts'
+import type { Entry, LogIndex, NodeId, PeerMessage as RaftMessage, Term } from '../../raft/types.ts'
 import type { Driver } from '../driver.ts'
 import { Excluded } from './exclusion.ts'
 import type { Acknowledgement, Peers, Report } from './peers.ts'
@@ -58,7 +58,7 @@ export class Acknowledgements {
     const { term, index } = member.applied
     const { role, term: ownTerm } = driver.status
     const leader = role === 'leader' && term === ownTerm ? peers.incarnation : undefined
-    if (this.#history.some((one) => one.term === term)) this.#addRange({ term, first: index, last: index, leader })
+    if (this.#history.some((one) => one.term === term)) this.#addApplied(term, index, leader)
     return this.#history
   }
 
@@ -72,7 +72,7 @@ export class Acknowledgements {
   entriesApplied(entries: readonly Entry[]): void {
     if (entries.at(-1)?.term === this.#appliedTerm) return
     for (const { term, index } of entries) {
-      if (term !== this.#appliedTerm) this.#addRange({ term, first: index, last: index })
+      if (term !== this.#appliedTerm) this.#addApplied(term, index)
       this.#appliedTerm = term
     }
   }
@@ -153,6 +153,11 @@ export class Acknowledgements {
     this.#noteProgress()
     const acknowledgements = peers.members().flatMap(({ id }) => this.#known.get(id) ?? [])
     return { acknowledgements, voters: membership.voters, applied, wantsReport, history: this.history }
+  }
+
+  #addApplied(term: Term, index: LogIndex, leader?: number): void {
+    const lastByLeader = term === this.#context.driver.status.term ? index : 0
+    this.#addRange({ term, first: index, last: index, leader, lastByLeader })
   }
 
   #addRange(range: TermRange): void {

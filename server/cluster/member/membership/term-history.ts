@@ -10,6 +10,8 @@ export interface TermRange {
   readonly last: LogIndex
   /** The incarnation of the leader, if it is known. */
   readonly leader?: number | undefined
+  /** The leader itself has committed the entries up to this one, and a later leader may have committed the rest. Default: `last`. */
+  readonly lastByLeader?: LogIndex | undefined
 }
 
 /** In ascending order of terms. */
@@ -21,19 +23,30 @@ const rangesMax = 16
 export const isTermHistory = (value: unknown): value is TermHistory =>
   Array.isArray(value) &&
   value.length <= rangesMax &&
-  value.every((one) => [one?.term, one?.first, one?.last, one?.leader ?? 0].every(Number.isSafeInteger))
+  value.every((one) =>
+    [one?.term, one?.first, one?.last, one?.leader ?? 0, one?.lastByLeader ?? 0].every(Number.isSafeInteger)
+  )
+
+const lastByLeaderOf = ({ last, lastByLeader = last }: TermRange): LogIndex => lastByLeader
 
 /** Returns the same object if the range adds nothing. */
-export function withRange(history: TermHistory, { term, first, last, leader }: TermRange): TermHistory {
+export function withRange(history: TermHistory, added: TermRange): TermHistory {
+  const { term } = added
   const known = history.find((one) => one.term === term)
   if (known === undefined && history.length === rangesMax && history.every((one) => one.term > term)) return history
-  const range = {
-    term,
-    first: Math.min(first, known?.first ?? first),
-    last: Math.max(last, known?.last ?? last),
-    leader: known?.leader ?? leader
-  }
-  if (range.first === known?.first && range.last === known.last && range.leader === known.leader) return history
+  const before = known ?? added
+  const first = Math.min(added.first, before.first)
+  const last = Math.max(added.last, before.last)
+  const leader = before.leader ?? added.leader
+  const lastByLeader = Math.max(lastByLeaderOf(added), lastByLeaderOf(before))
+  if (
+    first === known?.first &&
+    last === known.last &&
+    leader === known.leader &&
+    lastByLeader === lastByLeaderOf(known)
+  )
+    return history
+  const range = { term, first, last, leader, ...(lastByLeader < last && { lastByLeader }) }
   return [...history.filter((one) => one !== known), range].sort((a, b) => a.term - b.term).slice(-rangesMax)
 }
 
@@ -53,11 +66,15 @@ export function divergenceOf(own: TermHistory, other: TermHistory): LogIndex | u
   return index
 }
 
-/** Whether `own` has continued without entries that a leader of both has committed. Only old copies do that. */
+/**
+ * Whether `own` has continued without entries that a leader of both has committed. Only old copies do that. Entries that
+ * a later leader has committed prove nothing: if entry 74 is uncommitted when a cluster is cloned, the next leader of the
+ * clone may commit it, while that of the original drops it.
+ */
 export const hasLostEntries = (own: TermHistory, other: TermHistory): boolean =>
   other.some(
-    ({ term, last, leader }) =>
-      leader !== undefined &&
-      own.some((one) => one.term === term && one.leader === leader) &&
-      own.some((one) => one.term > term && one.first <= last)
+    (range) =>
+      range.leader !== undefined &&
+      own.some(({ term, leader }) => term === range.term && leader === range.leader) &&
+      own.some(({ term, first }) => term > range.term && first <= lastByLeaderOf(range))
   )

@@ -62,6 +62,23 @@ const ledBy = (leader: number) => withRange(old, { term: 2, first: 11, last: 30,
 test.each<[string, Side, Side, 'accepts' | 'refuses' | 'stops']>([
   ['a member that lags', { history: current, acknowledged: 10 }, { history: old }, 'accepts'],
   ['a later leader', { history: old }, { history: ledBy(3), acknowledged: 10 }, 'accepts'],
+  [
+    'a clone whose next leader has committed an entry that the original has dropped',
+    { history: ledBy(2) },
+    {
+      history: [
+        { ...old[0], last: 11, lastByLeader: 10 },
+        { term: 2, first: 12, last: 12, leader: 3 }
+      ] as TermHistory
+    },
+    'refuses'
+  ],
+  [
+    'a member that has an entry which the common leader has committed',
+    { history: ledBy(2) },
+    { history: withRange(old, { term: 1, first: 11, last: 12, lastByLeader: 11 }) },
+    'stops'
+  ],
   ['a moved member', { history: current, acknowledged: 20 }, { history: current, places: 'oon' }, 'accepts'],
   ['an old copy at a new address', { history: current, acknowledged: 20 }, { history: old, places: 'oon' }, 'refuses'],
   [
