@@ -105,7 +105,7 @@ test('the source maps lead from each call of a private method to its line', () =
   for (const name of readdirSync(folder).filter((each) => each.endsWith('.map'))) {
     const map = new SourceMap(JSON.parse(readFileSync(join(folder, name), 'utf8')))
     const linesOf = (path: string): string[] => readFileSync(join(folder, path), 'utf8').split('\n')
-    const sources = new Map(map.payload.sources.map((path) => [path, linesOf(path)]))
+    const sources = new Map(map.payload.sources.filter((path) => path !== null).map((path) => [path, linesOf(path)]))
     for (const [number, line] of linesOf(name.replace(/\.map$/, '')).entries()) {
       for (const { 0: word, index } of line.matchAll(/(?<=\.)#\w+(?=\()/g)) {
         const { originalSource, originalLine } = map.findEntry(number, index) as SourceMapping

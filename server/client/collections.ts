@@ -115,7 +115,7 @@ export class ClientBackend implements Backend {
 
   spend(count: number): Promise<void> | undefined {
     this.#decoded = (this.#decoded + count) % sliceElements
-    return this.#decoded < count ? new Promise(setImmediate) : undefined
+    return this.#decoded < count ? new Promise((resolve) => setImmediate(resolve)) : undefined
   }
 
   async #run<Name extends keyof Answers>(

@@ -1,6 +1,5 @@
 // Metrics of the process under the names that common dashboards use, and the delay of the event loop.
 import { readdir, stat } from 'node:fs/promises'
-import type { IntervalHistogram } from 'node:perf_hooks'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { Exposition } from './exposition.ts'
 
@@ -8,7 +7,7 @@ const loopResolutionMs = 10
 const shares = [0.5, 0.9, 0.99, 0.999, 1] as const
 
 export class ProcessMetrics {
-  readonly #delay: IntervalHistogram = monitorEventLoopDelay({ resolution: loopResolutionMs })
+  readonly #delay = monitorEventLoopDelay({ resolution: loopResolutionMs })
   readonly #startSeconds = Date.now() / 1000 - process.uptime()
 
   constructor() {

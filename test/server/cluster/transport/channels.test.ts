@@ -39,7 +39,7 @@ async function barePeer(onBytes: (bytes: Buffer, channel: Channel, socket: Socke
   const port = await bareServer((socket) => {
     let channel: Channel | undefined
     const reader = new FrameReader(2 ** 16)
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       if (channel !== undefined) {
         onBytes(bytes, channel, socket)
         return
@@ -219,7 +219,7 @@ test('messages survive any fragmentation of the byte stream', async () => {
     const onwards = connect({ port: b.transport.address.port, host: '127.0.0.1', noDelay: true })
     socket.setNoDelay(true)
     const pass = (from: Socket, to: Socket) => {
-      from.on('data', (bytes) => {
+      from.on('data', (bytes: Buffer) => {
         for (let at = 0; at < bytes.length; ) {
           const end = at + 1 + below(40)
           to.write(bytes.subarray(at, end))

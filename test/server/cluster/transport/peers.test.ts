@@ -344,7 +344,7 @@ describe('reconnecting', () => {
       sockets.push(socket)
       const reader = new FrameReader(2 ** 16)
       let isOpen = false
-      socket.on('data', (bytes) => {
+      socket.on('data', (bytes: Buffer) => {
         const welcome = welcomeFrame({
           protocol: 1,
           features: ownVersions.features,
