@@ -46,7 +46,6 @@ if (!isLong) shortRunFlags.push('--no-turbo-inlining')
 const tier = process.env['VARVE_TIER']
 const outsideTier = filesOutside(tier)
 const project = (name: string, include: string[], { exclude = [], ...options }: TestProjectOptions = {}) => ({
-  extends: true as const,
   test: { name, include, exclude: [...exclude, ...outsideTier], setupFiles: [setup], ...options }
 })
 

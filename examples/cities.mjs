@@ -1,4 +1,4 @@
-// Loads 138 398 cities, reads them back in several ways, and compares every entry.
+// Loads 135 233 cities, reads them back in several ways, and compares every entry.
 //
 //   node examples/cities.mjs [directory]
 import assert from 'node:assert/strict'

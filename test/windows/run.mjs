@@ -15,7 +15,8 @@ globalThis.__vitest_worker__ = {
   config: { expect: { poll: { timeout: 120_000 } }, fakeTimers: { shouldClearNativeTimers: true } },
   metaEnv: process.env
 }
-const { startTests } = await import('@vitest/runner')
+// No other entry point exports the runner.
+const { startTests } = await import('vitest/internal/browser')
 
 const testFiles = [
   'test/scenarios.test.ts',

@@ -1,6 +1,7 @@
 // The adapters accept every value that their interfaces allow.
-import { Keyv } from 'keyv'
-import { Keyv as Keyv6 } from 'keyv6'
+
+import { Keyv as Keyv6 } from 'keyv'
+import { Keyv } from 'keyv5'
 import { createStorage } from 'unstorage'
 import { describe, expect, test } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
@@ -24,8 +25,8 @@ describe.each([
       const key = String(ttl)
       const results = [await keyv.set(key, 1, ttl), await keyv.setMany([{ key: `${key}s`, value: 1, ttl }])]
       expect(results, key).toEqual([true, [true]])
-      // Keyv 6 drops a negative ttl.
-      const value = version === 5 && ttl < 0 ? undefined : 1
+      // Keyv 6 itself deletes the key for a ttl of 0.
+      const value = ttl < 0 || (version === 6 && ttl === 0) ? undefined : 1
       expect(await keyv.getMany([key, `${key}s`]), key).toEqual([value, value])
     }
   })

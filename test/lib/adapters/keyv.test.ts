@@ -1,13 +1,13 @@
 // varve/keyv: the test suite of Keyv and further promises, under Keyv 5 and 6.
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
-import { Keyv, type KeyvStoreAdapter } from 'keyv'
-import { Keyv as Keyv6 } from 'keyv6'
+import { Keyv as Keyv6 } from 'keyv'
+import { Keyv, type KeyvStoreAdapter } from 'keyv5'
 import * as vitest from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { open } from '../../../lib/index.ts'
 import { stopClockInKeyvSuite } from '../../support/clock.ts'
 import { scratch } from '../../support/directory.ts'
-import { iteratorRunner } from '../../support/keyv-suite.ts'
+import { iteratorRunner, keyv5OfSuite, keyv6Runner, onlyKeyv5 } from '../../support/keyv-suite.ts'
 
 const { afterAll, describe, expect, test } = vitest
 
@@ -17,8 +17,8 @@ describe('the suite of Keyv', async () => {
   const db = await open(scratch())
   afterAll(() => db.close())
   const adapter = (): KeyvStoreAdapter => new KeyvVarve({ db })
-  keyvTestSuite(vitest, Keyv, adapter)
-  keyvIteratorTests(iteratorRunner, Keyv, adapter)
+  keyvTestSuite(vitest, keyv5OfSuite, adapter)
+  keyvIteratorTests(iteratorRunner, keyv5OfSuite, adapter)
 
   test('has passed with 42 tests', ({ task }) => {
     expect(task.suite?.tasks.filter(({ result }) => result?.state === 'pass')).toHaveLength(42)
@@ -29,12 +29,8 @@ describe('the suite of Keyv under Keyv 6', async () => {
   const db = await open(scratch())
   afterAll(() => db.close())
   const adapter = (): KeyvStoreAdapter => new KeyvVarve({ db })
-  // The suite is written for Keyv 5. This test expects one boolean, where Keyv 6 returns one for each key.
-  const onlyKeyv5 = '.deleteMany([keys]) with nonexistent keys resolves to false'
-  const it = (name: string, run: vitest.TestFunction): void => (name === onlyKeyv5 ? test.fails : test)(name, run)
-  const runner = { ...vitest, it } as typeof vitest
-  keyvTestSuite(runner, Keyv6 as unknown as typeof Keyv, adapter)
-  keyvIteratorTests(iteratorRunner, Keyv6 as unknown as typeof Keyv, adapter)
+  keyvTestSuite(keyv6Runner, Keyv6, adapter)
+  keyvIteratorTests(iteratorRunner, Keyv6, adapter)
 
   test('has passed with 41 tests', ({ task }) => {
     const passed = task.suite?.tasks.filter(({ name, result }) => name !== onlyKeyv5 && result?.state === 'pass')

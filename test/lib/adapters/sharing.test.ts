@@ -1,8 +1,8 @@
 // Several users of one adapter or one directory.
 import { createRequire } from 'node:module'
 import { createCache } from 'cache-manager'
-import { Keyv } from 'keyv'
-import { Keyv as Keyv6 } from 'keyv6'
+import { Keyv as Keyv6 } from 'keyv'
+import { Keyv } from 'keyv5'
 import { describe, expect, test } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'

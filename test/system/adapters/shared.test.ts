@@ -1,6 +1,6 @@
 // Keyv and unstorage with the option `shared`, while another process owns the database.
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
-import { Keyv, type KeyvStoreAdapter } from 'keyv'
+import type { KeyvStoreAdapter } from 'keyv5'
 import { createStorage, prefixStorage, restoreSnapshot, snapshot } from 'unstorage'
 import * as vitest from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
@@ -9,7 +9,7 @@ import { open } from '../../../lib/index.ts'
 import { atEndOfFile } from '../../support/cleanup.ts'
 import { stopClockInKeyvSuite } from '../../support/clock.ts'
 import { scratch } from '../../support/directory.ts'
-import { iteratorRunner } from '../../support/keyv-suite.ts'
+import { iteratorRunner, keyv5OfSuite } from '../../support/keyv-suite.ts'
 import { Peer, patient } from '../processes/support/peers.ts'
 
 const { afterAll, afterEach, describe, expect, test } = vitest
@@ -28,8 +28,8 @@ afterEach(() => expect(db.stats().shared?.ownerPid).toBe(owner.child.pid))
 describe('the suite of Keyv', () => {
   stopClockInKeyvSuite()
   const adapter = (): KeyvStoreAdapter => new KeyvVarve({ db })
-  keyvTestSuite(vitest, Keyv, adapter)
-  keyvIteratorTests(iteratorRunner, Keyv, adapter)
+  keyvTestSuite(vitest, keyv5OfSuite, adapter)
+  keyvIteratorTests(iteratorRunner, keyv5OfSuite, adapter)
 
   test('has passed with 42 tests', ({ task }) => {
     expect(task.suite?.tasks.filter(({ result }) => result?.state === 'pass')).toHaveLength(42)

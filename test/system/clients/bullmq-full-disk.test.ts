@@ -1,7 +1,7 @@
 // The way from a full disk, or from above maxmemory, to a healthy server, with nothing but the calls of BullMQ.
 import { join } from 'node:path'
-import * as bullmq5 from 'bullmq'
-import * as bullmq6 from 'bullmq6'
+import * as bullmq6 from 'bullmq'
+import * as bullmq5 from 'bullmq5'
 import { expect, test } from 'vitest'
 import { serve } from '../../../server/start/index.ts'
 import { connectTo } from '../../server/support/ask.ts'
@@ -11,7 +11,7 @@ import { skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 import { fileSystemsNeed, hasFileSystems, Mounts } from '../support/file-systems.ts'
 
-const versions = { 5: bullmq5, 6: bullmq6 as unknown as typeof bullmq5 }
+const versions = { 5: bullmq5 as unknown as typeof bullmq6, 6: bullmq6 }
 const host = '127.0.0.1'
 const hourMs = 3_600_000
 const patiently = { timeout: 120_000, interval: 50 }
@@ -31,8 +31,8 @@ async function despiteHandover<Result>(call: () => Promise<Result>): Promise<Res
 }
 
 /** Does all that a worker does with a job. */
-async function workOnce(worker: bullmq5.Worker): Promise<string> {
-  const job = (await worker.getNextJob('token')) as bullmq5.Job
+async function workOnce(worker: bullmq6.Worker): Promise<string> {
+  const job = (await worker.getNextJob('token')) as bullmq6.Job
   expect(await job.extendLock('token', hourMs)).toBe(1)
   await job.updateProgress(50)
   await job.log('half done')

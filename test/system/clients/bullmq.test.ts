@@ -15,8 +15,8 @@ import type {
   Worker,
   WorkerOptions
 } from 'bullmq'
-import * as bullmq5 from 'bullmq'
-import * as bullmq6 from 'bullmq6'
+import * as bullmq6 from 'bullmq'
+import * as bullmq5 from 'bullmq5'
 import express from 'express'
 import { describe, expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
@@ -29,7 +29,7 @@ import { runNode, startServerProcess } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 
 /** By the names of their packages. The tests use only calls that both versions have. */
-const versions = { bullmq: bullmq5, bullmq6: bullmq6 as unknown as typeof bullmq5 }
+const versions = { bullmq5: bullmq5 as unknown as typeof bullmq6, bullmq: bullmq6 }
 type Version = keyof typeof versions
 const allVersions = Object.keys(versions) as Version[]
 
@@ -42,7 +42,7 @@ class Jobs {
   readonly queue: Queue
   readonly errors: Error[] = []
   readonly #connection: ConnectionOptions
-  readonly #library: typeof bullmq5
+  readonly #library: typeof bullmq6
 
   constructor(version: Version, connection: ConnectionOptions, name = 'jobs') {
     this.#library = versions[version]
@@ -178,7 +178,7 @@ async function overTcp(): Promise<ConnectionOptions> {
   return addressOf({ port: server.port as number })
 }
 
-const tested = campaign<Version[]>('versions of BullMQ', { short: ['bullmq6'], long: allVersions })
+const tested = campaign<Version[]>('versions of BullMQ', { short: ['bullmq'], long: allVersions })
 
 describe.each([
   ...tested.map((version) => [version, 'in one process', inProcess] as const),

@@ -8,6 +8,7 @@ import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { Server } from '../../../server/start/server.ts'
 import { stopClockInKeyvSuite } from '../../support/clock.ts'
 import { scratch } from '../../support/directory.ts'
+import { keyv6Runner } from '../../support/keyv-suite.ts'
 
 // The suite creates its stores while its tests are being defined, so the server must already be running.
 const directory = scratch()
@@ -16,7 +17,8 @@ const server = await Server.listen({ store, port: 0 })
 const client = createClient({ url: `redis://127.0.0.1:${server.address.port}` })
 // Each adapter adds listeners to the shared client.
 client.setMaxListeners(0)
-const adapter = () => new KeyvRedis(client, { throwOnErrors: true })
+// One test writes to `opts`, which only the adapters of Keyv 5 have, and never reads it.
+const adapter = () => Object.assign(new KeyvRedis(client, { throwOnErrors: true }), { opts: {} })
 
 vitest.afterAll(async () => {
   client.destroy()
@@ -25,5 +27,5 @@ vitest.afterAll(async () => {
 })
 
 stopClockInKeyvSuite()
-keyvTestSuite(vitest, Keyv, adapter)
+keyvTestSuite(keyv6Runner, Keyv, adapter)
 keyvIteratorTests(vitest, Keyv, adapter)

@@ -16,6 +16,7 @@ import fastify from 'fastify'
 import { RedisPubSub } from 'graphql-redis-subscriptions'
 import { Redis } from 'ioredis'
 import { Redis as Redis5 } from 'ioredis5'
+import type { Keyv } from 'keyv5'
 import { RedisStore } from 'rate-limit-redis'
 import { RateLimiterRedis } from 'rate-limiter-flexible'
 import { createClient } from 'redis'
@@ -149,7 +150,9 @@ test('bottleneck shares its concurrency and its reservoir between two limiters',
 })
 
 test('cache-manager computes a value once, and again after the cache is cleared', async () => {
-  const cache = createCache({ stores: [createKeyv({ url, ...unhurried }, { namespace: 'app' })], ttl: hourMs })
+  // cache-manager declares its stores with the types of Keyv 5.
+  const store = createKeyv({ url, ...unhurried }, { namespace: 'app' }) as unknown as Keyv
+  const cache = createCache({ stores: [store], ttl: hourMs })
   atEnd(() => cache.disconnect())
   let computed = 0
   const read = () => cache.wrap('report', () => ++computed)

@@ -86,7 +86,7 @@ const celery = (kind: 'Celery' | 'Celery-get') =>
   queueOf('Celery', 'python3-celery', [python, '-m', 'celery', '-A', 'celery_jobs', 'worker', '-c', '2'], kind)
 
 const queues = (): Program[] => [
-  ...['bullmq', 'bullmq6'].map(bullmq),
+  ...['bullmq5', 'bullmq'].map(bullmq),
   ...queueOf('Sidekiq', 'ruby-sidekiq', ['/usr/bin/sidekiq', '-r', './sidekiq_jobs.rb', '-c', '3']),
   ...celery('Celery'),
   // The loop is the supervisor that the manual asks for.

@@ -1,4 +1,5 @@
 // The clients of Upstash and Vercel KV, unmodified.
+import { createRequire } from 'node:module'
 import { MultiRegionRatelimit, Ratelimit } from '@upstash/ratelimit'
 import { Redis } from '@upstash/redis'
 import { expect, test, vi } from 'vitest'
@@ -71,7 +72,8 @@ test('@vercel/kv scans across requests', async () => {
   // The package sets this variable when it loads.
   vi.stubEnv('UPSTASH_DISABLE_TELEMETRY', '1')
   atEnd(() => vi.unstubAllEnvs())
-  const { createClient } = await import('@vercel/kv')
+  // vitest's `import` reads a property of the default export, which throws unless the environment names a server.
+  const { createClient }: typeof import('@vercel/kv') = createRequire(import.meta.url)('@vercel/kv')
   const kv = createClient((await servedRest()).rest)
   const keys = Array.from({ length: 30 }, (_, i) => `k${10 + i}`)
   await Promise.all(keys.map((key) => kv.set(key, { key }, { ex: 1_000 })))

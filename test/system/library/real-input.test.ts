@@ -1,4 +1,4 @@
-// Real input: 138 398 cities through the library and through `varve import`, read back and compared in full, and once more
+// Real input: 135 233 cities through the library and through `varve import`, read back and compared in full, and once more
 // after the process that wrote them was killed.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -58,7 +58,7 @@ async function differencesAt(port: number): Promise<string[]> {
 }
 
 test('there are as many as there should be, each under a key of its own', () => {
-  expect(entries).toHaveLength(138_398)
+  expect(entries).toHaveLength(135_233)
   expect(values.size).toBe(entries.length)
 })
 

@@ -20,7 +20,7 @@ test.each(examples.filter((name) => !name.startsWith('cities')))('%s', async (na
 test('cities.mjs stores all cities and reads them back unchanged', async () => {
   const { code, stdout, stderr } = await runNode([join('examples', 'cities.mjs')])
   expect([code, stderr]).toEqual([0, ''])
-  expect(stdout).toContain(' 138398 cities ')
+  expect(stdout).toContain(' 135233 cities ')
   expect(stdout.endsWith('all of it is there, byte for byte\n')).toBe(true)
   console.log(stdout)
 })
@@ -29,7 +29,7 @@ test('cities-jsonl.mjs', async () => {
   const { code, stdout } = await runNode([join('examples', 'cities-jsonl.mjs')])
   expect(code).toBe(0)
   const lines = stdout.trimEnd().split('\n')
-  expect(lines).toHaveLength(138_398)
+  expect(lines).toHaveLength(135_233)
   expect(JSON.parse(lines[0] ?? '')).toEqual({ key: 'AD/000000', value: expect.stringContaining('"country":"AD"') })
 })
 

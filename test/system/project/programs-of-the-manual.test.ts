@@ -23,10 +23,10 @@ test('the README has examples', () => {
   expect(programs.length).toBeGreaterThanOrEqual(10)
 })
 
-test.each(programs)('%s', (_, text) => checkProgram(text, 'bullmq6'))
+test.each(programs)('%s', (_, text) => checkProgram(text, 'bullmq'))
 
 const ofBullMq = programs.filter(([, text]) => text.includes("from 'bullmq'"))
-test.each(ofBullMq)('%s with BullMQ 5', { tags: 'long' }, (_, text) => checkProgram(text, 'bullmq'))
+test.each(ofBullMq)('%s with BullMQ 5', { tags: 'long' }, (_, text) => checkProgram(text, 'bullmq5'))
 
 async function checkProgram(text: string, bullmq: string): Promise<void> {
   using directory = temporaryDirectory()

@@ -121,7 +121,7 @@ describe('varve backup', () => {
       await replaceTables(db)
       await expect.poll(async () => new Set((await pin.state()).replaced)).toEqual(new Set(replaced))
       await giveWay()
-      await expect.poll(pin.state).toMatchObject({ hasGivenWay: true })
+      await expect.poll(() => pin.state()).toMatchObject({ hasGivenWay: true })
     })
   })
 
