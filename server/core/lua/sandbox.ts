@@ -23,8 +23,8 @@ type CName =
   | `lua_push${'nil' | 'boolean' | 'number' | 'lstring' | 'lightuserdata' | 'cclosure'}`
   | `lua_raw${'set' | 'seti' | 'geti' | 'get'}`
   | `luaL_${'newstate' | 'openlibs' | 'loadbuffer' | 'where' | 'argerror' | `check${'number' | 'lstring' | 'any' | 'stack'}`}`
-  | `emscripten_stack_${'init' | 'get_base' | 'get_end'}`
-  | ('malloc' | 'free' | 'stackSave' | 'stackRestore' | 'setThrew' | '__wasm_call_ctors' | 'callLibrary')
+  | `emscripten_stack_${'init' | 'get_base' | 'get_end' | 'get_current'}`
+  | ('malloc' | 'free' | '_emscripten_stack_restore' | 'setThrew' | '__wasm_call_ctors' | 'callLibrary')
 
 /** The C API of Lua and the runtime of Emscripten. */
 export interface CApi
@@ -124,7 +124,7 @@ export class Sandbox {
   rewind(): void {
     if (!this.isShort) this.#touchAll()
     this.#copyCards(this.#image, 0)
-    this.c.stackRestore(this.#heapStart)
+    this.c._emscripten_stack_restore(this.#heapStart)
   }
 
   /** Marks memory that JavaScript has written. */
@@ -186,11 +186,6 @@ export class Sandbox {
     const provided: Record<string | symbol, unknown> = {
       ...callbacks,
       invoke_vii: (pointer: number, first: number, second: number) => this.#invoke(pointer, first, second),
-      emscripten_memcpy_js: (to: number, from: number, length: number) => {
-        this.burn(length / 32)
-        this.touch(to, length)
-        this.bytes.copyWithin(to, from, from + length)
-      },
       // The address is in the C stack.
       formatNumber: (to: number, _: number, argument: number) => {
         this.burn(20)
@@ -209,13 +204,13 @@ export class Sandbox {
 
   #invoke(pointer: number, first: number, second: number): void {
     const { c } = this
-    const stack = c.stackSave()
+    const stack = c.emscripten_stack_get_current()
     this.#functions[pointer] ??= c.__indirect_function_table.get(pointer)
     try {
       this.#functions[pointer](first, second)
     } catch (error) {
       if (error !== longJump) throw error
-      c.stackRestore(stack)
+      c._emscripten_stack_restore(stack)
       c.setThrew(1, 0)
       this.burn(1_000)
     }

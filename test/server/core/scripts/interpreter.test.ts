@@ -137,6 +137,29 @@ test.each(['0, 2^31 - 1', '-1, 2^31 - 2', '-2^31, -1', '-2^31, 2^31 - 1', '1, 2^
   (range) => expect(start()(`return unpack({}, ${range})`)).toContain('too many results to unpack')
 )
 
+test.each(['short', 'long'] as const)(
+  'in a %s script, an infinite position is the lowest integer, as on x86',
+  (kind) => {
+    const script = "return {('abc'):sub(1, math.huge), ('abc'):sub(math.huge), ('abc'):sub(-math.huge, 2.9)}"
+    expect(start(kind)(script)).toBe('*3 $0  $3 abc $2 ab')
+  }
+)
+
+test('a run finds the heap that an earlier one has overwritten with one long copy', () => {
+  const interpreter = new Interpreter(modules.short)
+  const run = (script: Script, ...args: Buffer[]) => shown(interpreter.run(invocationOf(script, ...args), () => ok))
+  // The collector frees the library's string, and the argument takes its place.
+  const script = functionOf(`local kept = ('k'):rep(20000)
+    redis.register_function('f', function(_, args)
+      if #args == 0 then return select(2, kept:gsub('k', '')) end
+      kept = nil collectgarbage()
+      local texts = {}
+      for i = 1, 200 do texts[i] = args[1] .. i end
+    end)`)
+  run(script, Buffer.alloc(4_000, 'x'))
+  expect(run(script)).toBe(':20000')
+})
+
 test.each(['short', 'long'] as const)('a %s script has room for many parameters and `...` on a new stack', (kind) => {
   const names = Array.from({ length: 190 }, (_, i) => `a${i}`).join(', ')
   // Parameters beyond the end of the stack would overwrite the heap.
