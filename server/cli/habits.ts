@@ -86,8 +86,9 @@ function unknownCommandAdvice(command: string, name: string): string | undefined
  * secrets. `command` is the path of the command, such as "config set", and empty for the program.
  */
 export function withAdvice(command: string, error: string): string {
-  if (command === 'set' && error.includes('too many arguments'))
-    return `${error}Quote a value that has spaces. --ttl lets the key expire. ${shell}\n`
+  const [excess] = /^error: too many arguments.*? but got \d+/.exec(error) ?? []
+  if (excess !== undefined)
+    return `${excess}.\n${command === 'set' ? `Quote a value that has spaces. --ttl lets the key expire. ${shell}\n` : ''}`
   const [, kind, word, suggestion] =
     /^error: unknown (option|command) '(.*)'\n(?:(\(Did you .*\))\n)?$/s.exec(error) ?? []
   if (word === undefined) return error.replace(/(?<= (?:argument|value) ').*(?=' is invalid)/s, withoutSecrets)

@@ -191,7 +191,9 @@ describe('help and misuse', () => {
     [[], 'Usage: varve'],
     [['sett', 'a', 'b'], 'Did you mean set?'],
     [['get'], "missing required argument 'key'"],
-    [['get', 'a', 'b'], 'too many arguments'],
+    // The arguments may be secrets, so the message ends with their count.
+    [['get', 'a', 'b'], "too many arguments for 'get'. Expected 1 argument but got 2.\n(varve get"],
+    [['set', 'a', 'b', 'c'], 'Expected 2 arguments but got 3.\nQuote a value that has spaces.'],
     [['ping', '--prot', '1'], 'Did you mean --port?'],
     [['ping', '--port', 'x'], 'A port is a whole number from 0 to 65535.'],
     [['set', 'a', '--yes'], '(varve set --help shows how it is called)']
