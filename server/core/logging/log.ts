@@ -69,7 +69,7 @@ class DescriptorStream implements LineStream {
   /** Writes the buffered lines synchronously, as far as the reader accepts them. */
   flush(): void {
     try {
-      for (let bytes = this.#take(); bytes.length > 0 && !this.#isBroken; ) {
+      for (let bytes = this.#take(); bytes.length > 0 && !this.#isBroken;) {
         bytes = bytes.subarray(writeSync(this.#descriptor, bytes))
       }
     } catch {
@@ -99,7 +99,7 @@ class DescriptorStream implements LineStream {
 
 const levels: readonly LogLevel[] = ['debug', 'info', 'warn', 'error']
 // Limits depth and breadth, so that a large object cannot make a line of megabytes.
-const toJson = configure({ deterministic: false, maximumDepth: 5, maximumBreadth: 100 })
+const toJson = configure({ deterministic: false, circularValue: '[Circular]', maximumDepth: 5, maximumBreadth: 100 })
 
 export function logTo(levelMin: LogLevel, stream: LineStream): Log {
   const writerOf = (level: LogLevel) => {

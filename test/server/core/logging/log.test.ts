@@ -26,6 +26,12 @@ test('a line has level, time, fields and message; lower levels are left out', ()
   ])
 })
 
+test('a field that contains itself has a mark in that place', () => {
+  const ring: Record<string, unknown> = {}
+  ring['next'] = ring
+  expect(linesOf((log) => log.info({ ring }, 'found'))[0]?.['ring']).toEqual({ next: '[Circular]' })
+})
+
 test('an error has its type, message, causes, stack and own properties', () => {
   const error = Object.assign(new TypeError('no', { cause: new Error('why') }), { code: 'E' })
   const [line] = linesOf((log) => log.error({ err: error }, 'failed'))
