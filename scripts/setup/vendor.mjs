@@ -11,8 +11,8 @@ import { runNpm, SetupError } from './run.mjs'
 const libraries = {
   lz4: {
     name: 'lmdb',
-    version: '3.5.9',
-    sha512: '4vgmIHlEPN3a764suer0WhAVq/OhoetrVHXdA/Ed1iWa1NMtUcf8ITDp1D23VOlhHvKFADA4BuC+P3MHdp8QGQ==',
+    version: '3.5.12',
+    sha512: 'gACYSTzEzXK+8xWM8pa9Dxp7caSY5F7xfBj+Tyt4sw6yuXv1LPQhQOVeyQlIPF29/iNzgWAWivf+1cCCTYEUXA==',
     folder: 'package/dependencies/lz4/lib/',
     wanted: /^(LICENSE|lz4\.[ch])$/
   },
@@ -25,8 +25,8 @@ const libraries = {
   },
   aegis: {
     name: 'better-sqlite3-multiple-ciphers',
-    version: '13.0.3',
-    sha512: 'UYabM82r1J84TLWc/SszoHs6XopWpl/2HCg3Nui1JUaFXg/VLswzkPowYiRhK/4CftI8dgtikwyZQecMldrGxQ==',
+    version: '13.2.0',
+    sha512: 'e85mBgBIA79uJqct6E/QwqPEVVLihiEpV2dEH5J9b1L1hyZQOegR1XBfa68l0fbvqk2oCpmPQOz6R44x+BOOLg==',
     folder: 'package/deps/sqlite3/',
     wanted: /^sqlite3\.c$/
   }
