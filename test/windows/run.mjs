@@ -5,14 +5,16 @@
 // Writes one line for each test to the file <results>, "passed|failed|skipped <file> > <test>", followed by its errors. The last line
 // is "end"; without it the process has died.
 import { appendFileSync, writeFileSync } from 'node:fs'
-import { register } from 'node:module'
+import { registerHooks } from 'node:module'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import * as hooks from './hooks.mjs'
 
-register('./hooks.mjs', import.meta.url)
-// `expect` and `vi` read their settings from the state of Vitest's worker.
+registerHooks(hooks)
+// The runner, `expect` and `vi` read their settings from the state of Vitest's worker.
 globalThis.__vitest_worker__ = {
   config: { expect: { poll: { timeout: 120_000 } }, fakeTimers: { shouldClearNativeTimers: true } },
+  ctx: { concurrencyId: 1, workerId: 1 },
   metaEnv: process.env
 }
 // No other entry point exports the runner.
