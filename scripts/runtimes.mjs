@@ -30,7 +30,7 @@ const runtimes = {
   },
   deno: {
     package: `@deno/${platform}-${arch}${platform === 'linux' ? '-glibc' : ''}`,
-    version: '2.9.6',
+    version: '2.9.10',
     program: 'deno',
     args: ['run', '--allow-all']
   }

@@ -168,7 +168,7 @@ const compilers = [
   { type: 'module', module: 'node16' },
   { type: 'commonjs', module: 'node16' },
   { type: 'module', module: 'esnext', moduleResolution: 'bundler' },
-  { type: 'commonjs', module: 'commonjs', moduleResolution: 'node10' }
+  { type: 'commonjs', module: 'commonjs', moduleResolution: 'node10', ignoreDeprecations: '6.0' }
 ]
 
 /** The declarations of JavaScript and Node.js. They are large, so they are parsed only once, and not checked themselves. */
@@ -221,7 +221,7 @@ function compile({ type, ...how }, source = typed) {
 }
 
 function judge(tarball) {
-  const tools = join(fetchTools('package-checks', ['publint@0.3.25', '@arethetypeswrong/cli@0.18.5']), 'node_modules')
+  const tools = join(fetchTools('package-checks', ['publint@0.3.25', '@arethetypeswrong/cli@0.18.6']), 'node_modules')
   runIn(user, process.execPath, [join(tools, 'publint', 'src', 'cli.js'), '--strict', tarball])
   const attw = join(tools, '@arethetypeswrong', 'cli', 'dist', 'index.js')
   runIn(user, process.execPath, [attw, '--profile', 'node16', tarball])

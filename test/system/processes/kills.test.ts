@@ -30,7 +30,7 @@ test.runIf(skipUnless('Unix sockets', !isWindows, 'on Windows, PM2 has one daemo
   'under PM2, no acknowledged write is lost or doubled',
   { tags: 'long' },
   async () => {
-    const program = join(fetchTools('pm2', ['pm2@6.0.14']), 'node_modules/pm2/bin/pm2')
+    const program = join(fetchTools('pm2', ['pm2@7.1.5']), 'node_modules/pm2/bin/pm2')
     const [folder, home] = [scratch(), scratch()]
     // Without this file and these variables, PM2 asks its makers for the latest version, or reports to them.
     writeFileSync(join(home, 'touch'), '')
