@@ -51,7 +51,6 @@ export { availableMemoryBytes, fileTextOf, freedBytesMin } from '../base/memory.
 export { nearest } from '../base/nearest.ts'
 export { PassDriver } from '../base/pass-driver.ts'
 export { permissionFault } from '../base/permissions.ts'
-export { type Resolvers, withResolvers } from '../base/resolvers.ts'
 export { rest, type Wake } from '../base/rest.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
 export { checkNoneUpdating, checkNotUpdating, runningUpdates } from '../base/running-updates.ts'

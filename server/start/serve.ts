@@ -106,13 +106,11 @@ export class EmbeddedServer {
     }
     // A program that logs its server must not print the password.
     Object.defineProperty(this, 'connection', { enumerable: false })
-    let onStart = (): void => {}
-    let onFailure = (_: Error): void => {}
-    this.failed = new Promise((resolve) => (onFailure = resolve))
-    this.started = new Promise((resolve, reject) => {
-      onStart = resolve
-      void this.failed.then(reject)
-    })
+    const { promise: failed, resolve: onFailure } = Promise.withResolvers<Error>()
+    const { promise: started, resolve: onStart, reject } = Promise.withResolvers<void>()
+    this.failed = failed
+    this.started = started
+    void failed.then(reject)
     this.#ended = this.#run(
       { effective, log, db, trustsDirectory: (db ?? temporary) !== undefined },
       onStart,

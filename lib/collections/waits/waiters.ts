@@ -151,10 +151,9 @@ export class Waiters {
    * have missed one, so its queues are marked as ready.
    */
   add<Answer>(wait: Wait<Answer>, isInOrder: boolean): Waiter<Answer> {
-    let settle: Entry['settle'] = () => {}
-    const result = new Promise<Answer>((resolve, reject) => {
-      settle = (outcome) => ('error' in outcome ? reject(outcome.error) : resolve(outcome.answer as Answer))
-    })
+    const { promise: result, resolve, reject } = Promise.withResolvers<Answer>()
+    const settle: Entry['settle'] = (outcome) =>
+      'error' in outcome ? reject(outcome.error) : resolve(outcome.answer as Answer)
     const entry: Entry = { wait, number: this.#numbers++, settle, state: 'waiting', nodes: [], late: undefined }
     this.#entries.add(entry)
     if (wait.needsKey) this.#needingKey++

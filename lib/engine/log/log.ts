@@ -19,7 +19,6 @@ import native from '#native'
 import { type Cancel, WakeSignal } from '../../base/clock.ts'
 import { noBytes } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
-import { type Resolvers, withResolvers } from '../../base/resolvers.ts'
 import { timers } from '../../base/timers.ts'
 import { join, walName } from '../../disk/files.ts'
 import { callNative, type Disk, isFull, isPermanent } from '../../disk/fs.ts'
@@ -85,7 +84,7 @@ export class Log {
   #running = false
   #syncBeganMs = 0
   /** Shared by the callers that wait for the next sync, because the running one may not cover their records. */
-  #waiting: Resolvers | undefined
+  #waiting: PromiseWithResolvers<void> | undefined
   /** Set while the timer of `syncSoon` is pending. */
   #cancelTimer: Cancel | undefined
   #syncDueMs = 0
@@ -334,7 +333,7 @@ export class Log {
    */
   sync(writes = 0): Promise<void> {
     this.#syncSleep.join(writes)
-    this.#waiting ??= withResolvers()
+    this.#waiting ??= Promise.withResolvers<void>()
     const { promise } = this.#waiting
     if (!this.#running) void this.#runSyncs()
     return promise
@@ -360,7 +359,7 @@ export class Log {
   async #runSyncs(): Promise<void> {
     this.#running = true
     while (this.#waiting !== undefined) {
-      const waiter: Resolvers = this.#waiting
+      const waiter: PromiseWithResolvers<void> = this.#waiting
       this.#waiting = undefined
       this.lastSync = waiter.promise
       this.#syncBeganMs = timers.monotonicMs()

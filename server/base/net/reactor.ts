@@ -62,10 +62,7 @@ export class Reactor implements Listener, ReactorPort {
   #address: Address | undefined
   #isClosing = false
   #isReleased = false
-  #resolveClosed = () => {}
-  readonly #closed = new Promise<void>((resolve) => {
-    this.#resolveClosed = resolve
-  })
+  readonly #closed = Promise.withResolvers<void>()
 
   private constructor({ onConnection, onFault }: ListenEvents, ioThreads: number) {
     this.#onConnection = onConnection
@@ -113,7 +110,7 @@ export class Reactor implements Listener, ReactorPort {
       native.stopListening(this.#handle)
       this.#releaseIfClosed()
     }
-    return this.#closed
+    return this.#closed.promise
   }
 
   #releaseIfClosed(): void {
@@ -121,7 +118,7 @@ export class Reactor implements Listener, ReactorPort {
     this.#isReleased = true
     clearTimeout(this.#acceptRetry)
     native.release(this.#handle)
-    this.#resolveClosed()
+    this.#closed.resolve()
   }
 
   readonly #poll = (): void => {

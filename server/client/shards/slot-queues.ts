@@ -108,14 +108,12 @@ export class SlotQueues {
 
   #jobOf(request: RoutedRequest): Job {
     const limits = new Limits(this.#settings, request.options, request.startMs)
-    let settle: Job['settle'] = () => {}
-    const promise = new Promise<ReplyValue>((resolve, reject) => {
-      settle = (outcome) => {
-        this.#jobs.delete(job)
-        if (outcome.error === undefined) resolve(outcome.reply)
-        else reject(outcome.error.reply === 'CROSSSLOT' ? crossSlot(outcome.error) : outcome.error)
-      }
-    })
+    const { promise, resolve, reject } = Promise.withResolvers<ReplyValue>()
+    const settle: Job['settle'] = (outcome) => {
+      this.#jobs.delete(job)
+      if (outcome.error === undefined) resolve(outcome.reply)
+      else reject(outcome.error.reply === 'CROSSSLOT' ? crossSlot(outcome.error) : outcome.error)
+    }
     const job: Job = { request, limits, promise, settle }
     this.#jobs.add(job)
     return job

@@ -17,7 +17,7 @@
 // lock again.
 
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, DiskMiss, noop, type Source, withResolvers } from '../../../lib/internal/base.ts'
+import { CacheMiss, DiskMiss, noop, type Source } from '../../../lib/internal/base.ts'
 import { Workspace } from '../../../lib/internal/workspace.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { drainingMsMax } from '../commands/base/caller.ts'
@@ -106,7 +106,7 @@ export function inSlices(job: SlicedJob, use: (execution: SlicedExecution) => Pr
     return caller.server.scripts.supervise(caller.user, first, run)
   if (!isHeavy(first)) return run()
   const before = calculating
-  const { promise, resolve: leave } = withResolvers()
+  const { promise, resolve: leave } = Promise.withResolvers<void>()
   calculating = promise
   return before.then(() => run(undefined, leave)).finally(leave)
 }

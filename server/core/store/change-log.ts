@@ -2,7 +2,7 @@
 // log, so a change has the same sequence on all of them.
 
 import { VarveError } from '../../../lib/index.ts'
-import { keyAfter, type ResumePoint, withResolvers } from '../../../lib/internal/base.ts'
+import { keyAfter, type ResumePoint } from '../../../lib/internal/base.ts'
 import {
   type ChangePage,
   ChangePages,
@@ -107,7 +107,7 @@ export class ChangeLog {
 
   async #watch(since: number, request: ChangesRequest, ms: number): Promise<number> {
     const { dispatcher, history } = this.#context
-    const { promise: woken, resolve: wake } = withResolvers()
+    const { promise: woken, resolve: wake } = Promise.withResolvers<void>()
     let endedAt = Number.POSITIVE_INFINITY
     const onEnded = ({ sequence }: { readonly sequence: number }): void => {
       endedAt = Math.min(endedAt, sequence)

@@ -1,6 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { withResolvers } from '../../../lib/base/resolvers.ts'
 import { atOnce, CacheMiss, type Steps } from '../../../lib/base/source.ts'
 import { runSteps } from '../../../lib/base/steps.ts'
 import { finish } from '../../../lib/collections/calls/running.ts'
@@ -29,7 +28,7 @@ test.each(Object.entries(callers))('%s waits for a promise that a step yields', 
 
 test('the next step follows the fetch, the pause and `resume`', async () => {
   const events: string[] = []
-  const [fetched, paused] = [withResolvers<void>(), withResolvers<void>()]
+  const [fetched, paused] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   function* steps(): Steps<number> {
     yield new CacheMiss(() => fetched.promise)
     events.push('second')

@@ -1,7 +1,6 @@
 // Tests in Chromium that the console changes only what its user means, and only once.
 import { type Browser, chromium, type Page, type Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { withResolvers } from '../../../lib/base/resolvers.ts'
 import { open } from '../../../lib/index.ts'
 import type { RequestArgument } from '../../../server/base/protocol/resp-requests.ts'
 import { Wire } from '../../../server/tooling/connection/wire.ts'
@@ -196,7 +195,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), needsChromium))('t
 
   test('makes one backup for a double click, and shows that it works', async () => {
     await show('overview', ['SET', 'a', 'b'])
-    const reply = withResolvers()
+    const reply = Promise.withResolvers<void>()
     let calls = 0
     await page.route('**/console/action', async (route) => {
       calls++

@@ -2,13 +2,12 @@
 // its socket drain. That takes longer the more uploads share the line, so all may time out although each would succeed alone.
 
 import { unlessAborted } from '../../../base/abort.ts'
-import { withResolvers } from '../../../base/resolvers.ts'
 
 export class UploadLimit {
   readonly #slowMs: number
   #countMax = Number.POSITIVE_INFINITY
   #count = 0
-  #nextEnd = withResolvers()
+  #nextEnd = Promise.withResolvers<void>()
 
   constructor(timeoutMs: number) {
     // One more upload at most doubles the time of each, which leaves a margin to the timeout.
@@ -27,6 +26,6 @@ export class UploadLimit {
     if (!isStored && ms >= this.#slowMs) this.#countMax = 1
     this.#count--
     this.#nextEnd.resolve()
-    this.#nextEnd = withResolvers()
+    this.#nextEnd = Promise.withResolvers<void>()
   }
 }

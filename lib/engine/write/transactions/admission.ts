@@ -6,7 +6,6 @@
 // 2. A transaction at the front of its queue waits for those that conflict with it and have reached their fronts earlier.
 // 3. Priority is limited in time, because the function of the transaction may wait for a commit that waits for it.
 
-import { withResolvers } from '../../../base/resolvers.ts'
 import { timers } from '../../../base/timers.ts'
 import type { TransactionAttempt } from './attempt.ts'
 import type { LongHolds } from './long-holds.ts'
@@ -52,7 +51,7 @@ export class Admission {
     msMax: number,
     work: (end: () => void) => Promise<Result>
   ): Promise<Result> {
-    const { promise: ended, resolve } = withResolvers()
+    const { promise: ended, resolve } = Promise.withResolvers<void>()
     const joined = this.#queues.find((one) => conflict(one.front, front)) ?? this.#queues[queuesMax - 1]
     const queue = joined ?? { front, frontEnded: ended, lastEnded: ended }
     const before = joined?.lastEnded

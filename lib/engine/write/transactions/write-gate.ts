@@ -15,7 +15,6 @@
 
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import type { Cancel } from '../../../base/clock.ts'
-import { withResolvers } from '../../../base/resolvers.ts'
 import { timers } from '../../../base/timers.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import type { Bounds } from '../../read/bounds.ts'
@@ -103,7 +102,7 @@ export class WriteGate {
   /** Begins a hold, after the calls that wait already. */
   async hold(options: HoldOptions): Promise<Hold> {
     await this.read(undefined, () => Promise.resolve())
-    const { promise: ended, resolve } = withResolvers()
+    const { promise: ended, resolve } = Promise.withResolvers<void>()
     const end = (): void => {
       hold.hasEnded = true
       this.#holds.delete(hold)

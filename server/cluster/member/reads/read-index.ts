@@ -2,7 +2,6 @@
 // that entry is applied here. Only one request is in progress at a time; reads that arrive meanwhile share the next
 // one.
 
-import { type Resolvers, withResolvers } from '../../../../lib/internal/base.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import { deadlines, msOf } from '../../../base/topology/deadlines.ts'
 import { StoreError } from '../../../core/store/store.ts'
@@ -20,7 +19,7 @@ export interface ReadIndexContext {
 }
 
 /** Reads that arrived together share one promise. It resolves with the commit index that was returned. */
-type Reads = WaitingList<Resolvers<LogIndex>>
+type Reads = WaitingList<PromiseWithResolvers<LogIndex>>
 
 interface Attempt {
   readonly id: number
@@ -81,7 +80,7 @@ export class ReadIndex {
     const sinceMs = this.#context.nowMs()
     const last = this.#next.all.at(-1)
     if (last !== undefined && sinceMs - last.sinceMs < sharedMs) return last.call.promise
-    const read = withResolvers<LogIndex>()
+    const read = Promise.withResolvers<LogIndex>()
     this.#next.add(read, sinceMs)
     this.#plan()
     return read.promise

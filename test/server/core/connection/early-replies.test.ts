@@ -1,6 +1,5 @@
 // A pipeline whose groups wait one after the other gets its finished replies while the rest runs.
 import { expect, test, vi } from 'vitest'
-import { withResolvers } from '../../../../lib/base/resolvers.ts'
 import { Job } from '../../../../server/core/execute/job.ts'
 import type { Server } from '../../../../server/start/server.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -94,7 +93,7 @@ test('the line protocol sends its replies early too', async () => {
 test('a stalled commit keeps back the replies before it for at most a tick', async () => {
   const { clock, server } = await single('sync')
   const client = clientAt(server)
-  const { promise: stall, resolve } = withResolvers()
+  const { promise: stall, resolve } = Promise.withResolvers<void>()
   const { run } = Job.prototype
   using runs = vi.spyOn(Job.prototype, 'run').mockImplementation(function (this: Job) {
     return this.first.name === 'DECR' ? stall.then(() => run.call(this)) : run.call(this)

@@ -1,6 +1,5 @@
 // The requests of a short pipeline that read and write the same key run without another client between them.
 import { describe, expect, test, vi } from 'vitest'
-import { withResolvers } from '../../../../lib/base/resolvers.ts'
 import { RespCodec } from '../../../../server/base/protocol/resp.ts'
 import { LongReplies } from '../../../../server/cluster/forwarding/long-replies.ts'
 import { ClusterMember } from '../../../../server/cluster/member/member.ts'
@@ -127,7 +126,7 @@ describe.each(Object.entries(places))('at %s', (_, start) => {
   test('other clients are served while a section waits for the disk, and it sees their writes', async () => {
     const { servers, cold } = await start()
     const [taker, other] = [clientAt(servers[2] as Server), clientAt(servers[0] as Server)]
-    const { promise, resolve } = withResolvers()
+    const { promise, resolve } = Promise.withResolvers<void>()
     await other('SET k old')
     cold.cool(100)
     await other('EXISTS k')

@@ -1,7 +1,6 @@
 // Tests the decision queue with a fake database, which can delay its decisions and its reads.
 
 import { expect, test } from 'vitest'
-import { withResolvers } from '../../../../lib/base/resolvers.ts'
 import { CacheMiss, type Source } from '../../../../lib/base/source.ts'
 import type { Spans } from '../../../../lib/base/spans.ts'
 import type { Write } from '../../../../lib/engine/write/workspace/write-set.ts'
@@ -237,7 +236,7 @@ function overlapping() {
   const { database, decide } = start({ isAlwaysSynced: true, batchesMax: () => 4 })
   const settled: string[] = []
   const begin = async (name: string, decision: Decision = put(name)) => {
-    const sync = withResolvers()
+    const sync = Promise.withResolvers<void>()
     const note = () => settled.push(name)
     database.stored = () => sync.promise
     decide(decision).then(note, note)
