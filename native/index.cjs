@@ -2,9 +2,8 @@
 //   1. VARVE_NATIVE_BINDING, a path to a .node file (developers: sanitizer and coverage builds)
 //   2. a local build: build/Release of a clone, native/build/Release of an installed package
 //   3. the prebuild of this platform, by a literal require each, so that bundlers see and copy them
-// If none loads, the first use of the addon throws an error with the attempts and the remedies. lib/ uses the addon
-// while it is imported, so users can catch the error of their import(). This module itself must not throw: in Node.js
-// 20 a CommonJS module that throws under an import statement ends the process, even if the import is caught.
+// If none loads, the first use of the addon throws an error with the attempts and the remedies. This module itself
+// must not throw, because the client and some commands load it and work without the addon.
 'use strict'
 const { existsSync, readFileSync } = require('node:fs')
 const { join, resolve } = require('node:path')

@@ -11,7 +11,6 @@ import { createHash } from 'node:crypto'
 import { EventEmitter } from 'node:events'
 import { deserialize, serialize } from 'node:v8'
 import { keyBytesMax } from '../base/keys.ts'
-import { isWellFormed } from '../bytes/codec.ts'
 import { type Codec, type Space, VarveError } from '../index.ts'
 import { expiryAfter, expiryAt } from './expiry.ts'
 import { boundOf, Source, type SourceOptions } from './source.ts'
@@ -198,7 +197,7 @@ const forwardsErrors = (listener: Listener): boolean => /\.emit\(\s*["'`]error["
 type StoredKey = [namespace: string, key: string | Uint8Array]
 
 function storedKeyOf(namespace: string, key: string): StoredKey {
-  if (typeof key !== 'string' || (isWellFormed(key) && fits(namespace, key))) return [namespace, key]
+  if (typeof key !== 'string' || (key.isWellFormed() && fits(namespace, key))) return [namespace, key]
   return [namespace, createHash('sha256').update(key, 'utf16le').digest()]
 }
 
@@ -224,6 +223,6 @@ const cloneTag = 0xff
 const valueEncoding: Codec<unknown> = {
   name: 'keyv',
   encode: (value) =>
-    typeof value === 'string' && isWellFormed(value) ? value : Buffer.concat([Buffer.of(cloneTag), serialize(value)]),
+    typeof value === 'string' && value.isWellFormed() ? value : Buffer.concat([Buffer.of(cloneTag), serialize(value)]),
   decode: (bytes) => (bytes[0] === cloneTag ? deserialize(bytes.subarray(1)) : bytes.toString())
 }

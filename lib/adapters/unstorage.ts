@@ -3,7 +3,6 @@
 
 import { isAnyArrayBuffer } from 'node:util/types'
 import type { Driver, TransactionOptions } from 'unstorage'
-import { toWellFormed } from '../bytes/codec.ts'
 import { lenientUtf8 } from '../bytes/encodings.ts'
 import type { ExpiryOptions, Space } from '../index.ts'
 import { expiryAfter } from './expiry.ts'
@@ -42,38 +41,38 @@ export function varveDriver(options: VarveDriverOptions): Driver<VarveDriverOpti
         : options,
     flags: { ttl: true },
     getInstance: () => source.space(),
-    hasItem: async (key) => (await source.space()).has(toWellFormed(key)),
-    getItem: async (key) => (await (await source.space()).get(toWellFormed(key), asText)) ?? null,
+    hasItem: async (key) => (await source.space()).has(key.toWellFormed()),
+    getItem: async (key) => (await (await source.space()).get(key.toWellFormed(), asText)) ?? null,
     getItemRaw: async (key) =>
-      (await (await source.space()).get(toWellFormed(key), { valueEncoding: 'buffer' })) ?? null,
+      (await (await source.space()).get(key.toWellFormed(), { valueEncoding: 'buffer' })) ?? null,
     async getItems(items) {
       const values = await (await source.space()).getMany(
-        items.map(({ key }) => toWellFormed(key)),
+        items.map(({ key }) => key.toWellFormed()),
         asText
       )
       return items.map(({ key }, i) => ({ key, value: values[i] ?? null }))
     },
     async getMeta(key) {
-      const leftMs = await (await source.space()).ttl(toWellFormed(key))
+      const leftMs = await (await source.space()).ttl(key.toWellFormed())
       if (leftMs === undefined) return null
       return Number.isFinite(leftMs) ? { ttl: Math.ceil(leftMs / 1000) } : {}
     },
-    getKeys: async (base) => (await source.space()).keys({ prefix: toWellFormed(base ?? '') }).all(),
+    getKeys: async (base) => (await source.space()).keys({ prefix: (base ?? '').toWellFormed() }).all(),
     setItem: async (key, value, call) =>
-      (await source.space()).put(toWellFormed(key), toWellFormed(value), expiryOf(call)),
+      (await source.space()).put(key.toWellFormed(), value.toWellFormed(), expiryOf(call)),
     setItemRaw: async (key, value, call) =>
-      (await source.space()).put(toWellFormed(key), bytesOf(value), { valueEncoding: 'buffer', ...expiryOf(call) }),
+      (await source.space()).put(key.toWellFormed(), bytesOf(value), { valueEncoding: 'buffer', ...expiryOf(call) }),
     async setItems(items, common) {
       const puts = items.map(({ key, value, options: own }) => ({
         type: 'put' as const,
-        key: toWellFormed(key),
-        value: toWellFormed(value),
+        key: key.toWellFormed(),
+        value: value.toWellFormed(),
         ...expiryOf({ ...common, ...own })
       }))
       await (await source.space()).batch(puts)
     },
-    removeItem: async (key) => (await source.space()).del(toWellFormed(key)),
-    clear: async (base) => (await source.space()).clear({ prefix: toWellFormed(base ?? '') }),
+    removeItem: async (key) => (await source.space()).del(key.toWellFormed()),
+    clear: async (base) => (await source.space()).clear({ prefix: (base ?? '').toWellFormed() }),
     dispose: () => source.close()
   }
 }

@@ -41,9 +41,8 @@ let cgroupBytes: number | undefined
 /** The memory of the machine, or the limit of the container if that is lower. */
 export function availableMemoryBytes(): number {
   cgroupBytes ??= process.platform === 'linux' ? cgroupLimitBytes() : Number.POSITIVE_INFINITY
-  // If there is no limit, constrainedMemory returns 0 or a number larger than any memory. Runtimes other than Node.js
-  // may lack the function.
-  return Math.min(process.constrainedMemory?.() || Number.POSITIVE_INFINITY, cgroupBytes, totalmem())
+  // If there is no limit, constrainedMemory returns 0 or a number larger than any memory.
+  return Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, cgroupBytes, totalmem())
 }
 
 /** A buffer of at least this size is freed as soon as it has been copied. */

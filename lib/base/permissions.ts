@@ -22,7 +22,7 @@ export const isForbidden = (access: Access, path: string): boolean =>
 
 /** Throws VARVE_IO_ERROR if the model forbids the access to a directory. */
 export function checkPermission(access: Access, path: string): void {
-  // If two rights with a wildcard share a prefix, Node.js 20 denies their directories, but allows the files in them.
+  // If two rights with a wildcard share a prefix, Node.js may deny their directories, but allows the files in them.
   if (!isForbidden(access, path) || !isForbidden(access, join(path, 'LOCK'))) return
   // Without the wildcard, the right to a directory that does not exist yet leaves out its content.
   const text = refusal(`varve to ${access} ${path}`, `--allow-fs-${access}="${path}/*"`)

@@ -12,7 +12,6 @@ import { freedBytesMin } from '../base/memory.ts'
 import { putFlags } from '../base/source.ts'
 import type { Spans } from '../base/spans.ts'
 import { addSpare, spareOrNew } from './buffer.ts'
-import { isWellFormed } from './codec.ts'
 import { frameEndBytes, frameStartBytes } from './frame.ts'
 import {
   type EncodedOperations,
@@ -335,7 +334,7 @@ export class Batch {
       if (this.#ascii(key, length)) return
       this.#end = start
     }
-    if (!isWellFormed(key)) throw invalid('A key has a lone surrogate, which utf8 cannot hold.')
+    if (!key.isWellFormed()) throw invalid('A key has a lone surrogate, which utf8 cannot hold.')
     const bytes = Buffer.byteLength(key)
     checkKeyBytes(bytes)
     this.#varint(spaceBytes + bytes)
@@ -373,7 +372,7 @@ export class Batch {
     if (value.length <= middleTextMax && this.#middleAscii(value)) return
     const bytes = Buffer.byteLength(value)
     checkValueBytes(bytes)
-    if (bytes !== value.length && !isWellFormed(value)) {
+    if (bytes !== value.length && !value.isWellFormed()) {
       throw invalid('A value has a lone surrogate, which utf8 cannot hold.')
     }
     this.reserve(5 + bytes)

@@ -8,9 +8,7 @@ import { invalid, VarveError } from '../base/errors.ts'
 import { isAscii, textOf } from '../base/key-text.ts'
 import type {} from './buffer.ts'
 import { storable } from './storable.ts'
-import { isWellFormed, mayBeDamaged, notUtf8Text, utf8Of } from './text.ts'
-
-export { isWellFormed }
+import { mayBeDamaged, notUtf8Text, utf8Of } from './text.ts'
 
 /**
  * Describes how keys or values are converted. All Encodings have the same object shape, which keeps the code that reads
@@ -90,7 +88,7 @@ export function prefixBytes(encoding: Encoding, prefix: unknown): Uint8Array {
 /** Returns an encoded key as bytes, in an array of its own. */
 export function freshBytes(key: string | Uint8Array): Uint8Array {
   if (typeof key !== 'string') return Uint8Array.prototype.slice.call(key)
-  if (!isWellFormed(key)) throw invalid('A key has a lone surrogate, which utf8 cannot hold.')
+  if (!key.isWellFormed()) throw invalid('A key has a lone surrogate, which utf8 cannot hold.')
   return Buffer.from(key, 'utf8')
 }
 
@@ -126,11 +124,6 @@ export function spaceEnd(prefix: Buffer): Buffer {
   // The last byte of a varint is below 128, so adding one cannot overflow.
   end[end.length - 1] = (end[end.length - 1] ?? 0) + 1
   return end
-}
-
-/** Replaces lone surrogates by U+FFFD, as `Buffer.from` does. */
-export function toWellFormed(text: string): string {
-  return (text as string & { toWellFormed(): string }).toWellFormed()
 }
 
 /** Decodes a part of a slab with a text encoding. `ascii`: all bytes are below 128, which allows the faster latin1 decoder. */

@@ -1,7 +1,7 @@
 // Adds to an error which entry it concerns. The error keeps its identity, class and code, by which programs recognise it.
 
 import { isUtf8 } from 'node:buffer'
-import { inspect, types } from 'node:util'
+import { inspect } from 'node:util'
 import { VarveError } from '../base/errors.ts'
 import { decodeBytes, decodeText, type Encoding, fromText } from './codec.ts'
 import { decodeOrdered } from './ordered.ts'
@@ -11,7 +11,7 @@ const firstMessages = new WeakMap<Error, string>()
 
 /** Appends sentences to the message. A thrown value whose message cannot be changed becomes the cause of a new error. */
 export function explained(error: unknown, sentences: string): Error {
-  if (error instanceof Error || types.isNativeError(error)) {
+  if (error instanceof Error || Error.isError(error)) {
     const { message: last, stack } = error
     const first = firstMessages.get(error) ?? String(last)
     const message = `${first}${first.endsWith('.') ? '' : '.'} ${sentences}`

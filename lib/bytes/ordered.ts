@@ -26,7 +26,7 @@
 import { isUtf8 } from 'node:buffer'
 import { invalid, VarveError } from '../base/errors.ts'
 import { keyBytesMax } from '../base/keys.ts'
-import { describeType, isWellFormed, mismatch } from './codec.ts'
+import { describeType, mismatch } from './codec.ts'
 
 /** The type of keys with the encoding 'ordered'. Bytes come back as Buffers. */
 export type OrderedKey = null | boolean | number | string | Uint8Array | readonly OrderedKey[]
@@ -119,7 +119,7 @@ class Encoder {
     for (let i = 0; i < length; i++) {
       const unit = text.charCodeAt(i)
       if (unit > 127 || unit <= escapeByte) {
-        if (!isWellFormed(text)) throw invalid('A key has a lone surrogate, which utf8 cannot hold.')
+        if (!text.isWellFormed()) throw invalid('A key has a lone surrogate, which utf8 cannot hold.')
         this.#escaped(tags.string, Buffer.from(text, 'utf8'))
         return
       }

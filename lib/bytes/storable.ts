@@ -4,8 +4,6 @@
 // converted, only the objects on the way to it are copied. Objects are recognised by their tags, because `instanceof`
 // fails for those of another realm, as under Jest.
 
-import { isWellFormed } from './text.ts'
-
 type Fields = Record<string | number, unknown>
 type Step = string | number
 /** The objects on the way to a value, from `untrackedDepth` on. */
@@ -81,7 +79,7 @@ function pathOf(steps: readonly Step[]): string {
 }
 
 function isKeptPrimitive(value: unknown, isJson: boolean): boolean {
-  if (typeof value === 'string') return isJson || isWellFormed(value)
+  if (typeof value === 'string') return isJson || value.isWellFormed()
   if (typeof value === 'number') return !isJson || Number.isFinite(value)
   return typeof value === 'boolean' || value === null
 }
@@ -102,7 +100,7 @@ function walk(given: unknown, step: Step, isJson: boolean, depth: number, above:
   return result
 }
 
-// In Node.js 20, the constructor of an iterator is Object too.
+// The constructor of some iterators is Object too, as of those of `events.on` and of a ReadableStream.
 const isPlain = (value: Fields): boolean =>
   typeof value === 'object' &&
   value['toJSON'] === undefined &&
@@ -160,7 +158,7 @@ function withStep(error: unknown, step: Step): unknown {
 }
 
 function checkName(name: string): void {
-  if (name === '__proto__' || !isWellFormed(name))
+  if (name === '__proto__' || !name.isWellFormed())
     throw new Loss(`an object with a field named ${JSON.stringify(name)}`, "Rename the field, or use 'json'.")
 }
 

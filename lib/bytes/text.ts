@@ -2,10 +2,6 @@
 
 import { isUtf8 } from 'node:buffer'
 
-export function isWellFormed(text: string): boolean {
-  return (text as string & { isWellFormed(): boolean }).isWellFormed()
-}
-
 /** Whether decoding may have replaced bytes. It takes no time for a string of latin1 characters. */
 export const mayBeDamaged = (text: string): boolean => text.includes('\ufffd')
 

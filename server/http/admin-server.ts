@@ -57,7 +57,7 @@ const timeoutMs = 5_000
 /** A request of the REST API may have a long body. */
 const restTimeoutMs = 60_000
 const headerBytesMax = 8 * 2 ** 10
-/** A body that waits for memory holds one read of its socket. With the default of Node.js 22 it would hold two. */
+/** A body that waits for memory holds one read of its socket. With the default of Node.js it would hold two. */
 const highWaterMark = 16 * 2 ** 10
 
 const ownPaths = /^\/(livez|readyz|canstop|clusterz|metrics|console(\/.*)?)(\?|$)/

@@ -19,10 +19,7 @@ export const failure = (code: string, message: string, cause: unknown): Error =>
 
 /** A promise whose rejection never counts as unhandled. */
 export function rejectable(): { readonly promise: Promise<never>; readonly reject: (error: unknown) => void } {
-  let reject: (error: unknown) => void = () => {}
-  const promise = new Promise<never>((_, refuse) => {
-    reject = refuse
-  })
+  const { promise, reject } = Promise.withResolvers<never>()
   promise.catch(() => {})
   return { promise, reject }
 }

@@ -3,7 +3,6 @@
 
 import { type AbstractDatabaseOptions, AbstractSnapshot } from 'abstract-level'
 import { invalid } from '../../base/errors.ts'
-import { toWellFormed } from '../../bytes/codec.ts'
 import { lenientUtf8 } from '../../bytes/encodings.ts'
 import type { AnyOperation, ExpiryOptions, OpenOptions, Snapshot } from '../../index.ts'
 import { optionNames } from '../../options/options.ts'
@@ -76,7 +75,7 @@ function within(size: number | undefined, least: number, most: number): number |
 
 /** LevelDB stores a lone surrogate as U+FFFD, where varve refuses it. @internal */
 export const storable = <Given extends Data | undefined>(data: Given): Given =>
-  typeof data === 'string' ? (toWellFormed(data) as Given) : data
+  typeof data === 'string' ? (data.toWellFormed() as Given) : data
 
 const withExpiry = <Options extends ExpiryOptions | undefined>(options: Options): Options =>
   options?.ttl === undefined ? options : { ...options, ttl: undefined, ...expiryAfter(options.ttl) }

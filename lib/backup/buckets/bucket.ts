@@ -13,7 +13,7 @@ import { type Environment, realEnvironment } from '../../options/options.ts'
 import { parseKey } from '../../options/values.ts'
 import { S3Client } from './aws/s3-client.ts'
 import { S3Store } from './aws/s3-store.ts'
-import { type Chunks, gather, joined, sizeOf } from './chunks.ts'
+import { type Chunks, joined, sizeOf } from './chunks.ts'
 import { coldError, isColdClass } from './cold.ts'
 import {
   decrypt,
@@ -147,7 +147,7 @@ export class Bucket {
 
   async get(name: string, options: CallOptions = {}): Promise<Buffer | undefined> {
     try {
-      return await joined(await gather(this.download(name, options, getBytesMax)))
+      return await joined(await Array.fromAsync(this.download(name, options, getBytesMax)))
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_NOT_FOUND') return undefined
       throw error
@@ -198,10 +198,10 @@ export class Bucket {
       if (isNew) await this.put(name, bytes, options)
       return isNew
     }
-    const chunks = await gather(this.#encode(name, [bytes]))
+    const chunks = await Array.fromAsync(this.#encode(name, [bytes]))
     const creation = await this.#run(options, (call) => store.create(this.#prefix + name, chunks, call))
     if (creation !== 'unsure') return creation === 'created'
-    const found = await joined(await gather(this.#read(name, options, getBytesMax)))
+    const found = await joined(await Array.fromAsync(this.#read(name, options, getBytesMax)))
     return found.equals(await joined(chunks))
   }
 
@@ -290,29 +290,26 @@ export class Bucket {
     }
   }
 
-  // AbortSignal.any would leave a trace of each call in a long-lived signal on Node.js 20.
   async #run<Result>({ signal, attempts }: CallOptions, work: (call: Call) => Promise<Result>): Promise<Result> {
     const { closing, running } = this.#root
     const what = `A request to ${this.url}`
-    const sources = signal === undefined ? [closing.signal] : [signal, closing.signal]
-    for (const source of sources) checkSignal(what, source)
-    const own = new AbortController()
-    const stops = sources.map((source) => onAbort(source, () => own.abort(source.reason)))
-    const working = work({ signal: own.signal, ...(attempts ? { attempts } : { attempts: 5, outage: this.#outage }) })
+    const either = signal === undefined ? closing.signal : AbortSignal.any([signal, closing.signal])
+    checkSignal(what, either)
+    const working = work({ signal: either, ...(attempts ? { attempts } : { attempts: 5, outage: this.#outage }) })
     running.add(working)
+    const { promise, resolve, reject } = Promise.withResolvers<Result>()
+    void working.then(resolve, reject).then(() => running.delete(working))
     let cancelGrace: Cancel | undefined
+    const stopListening = onAbort(either, () => {
+      cancelGrace = timers.after(graceMs, reject)
+    })
     try {
-      return await new Promise<Result>((resolve, reject) => {
-        void working.then(resolve, reject).then(() => running.delete(working))
-        onAbort(own.signal, () => {
-          cancelGrace = timers.after(graceMs, reject)
-        })
-      })
+      return await promise
     } catch (error) {
-      throw own.signal.aborted ? abortedError(what, own.signal) : error
+      throw either.aborted ? abortedError(what, either) : error
     } finally {
       cancelGrace?.()
-      for (const stop of stops) stop()
+      stopListening()
     }
   }
 }

@@ -14,12 +14,6 @@ export function freeChunk(chunk: Uint8Array): void {
   if (chunk.length > 0 && chunk.length === chunk.buffer.byteLength) native.freeBuffer(chunk.buffer as ArrayBuffer)
 }
 
-export async function gather<Item>(items: AsyncIterable<Item> | Iterable<Item>): Promise<Item[]> {
-  const all: Item[] = []
-  for await (const item of items) all.push(item)
-  return all
-}
-
 export interface Part {
   readonly chunks: readonly Uint8Array[]
   readonly isLast: boolean

@@ -87,9 +87,7 @@ const backedUp = (backups: readonly Described[]): BackedUp => ({
   origins: new Set(backups.flatMap(({ lines }) => lines.slice(1)))
 })
 
-const overlap = (a: ReadonlySet<string>, b: ReadonlySet<string>): boolean => [...a].some((line) => b.has(line))
-
-const descendsFrom = (copy: BackedUp, original: BackedUp): boolean => overlap(original.lines, copy.origins)
+const descendsFrom = (copy: BackedUp, original: BackedUp): boolean => !original.lines.isDisjointFrom(copy.origins)
 
 const hasLocationOf = ({ backups }: BackedUp, { newest }: BackedUp): boolean =>
   newest.location !== undefined && backups.some(({ location }) => location === newest.location)
@@ -101,13 +99,13 @@ function followedBy(database: BackedUp, others: readonly BackedUp[]): BackedUp[]
   return others.filter((other) => {
     if (other.newest.id >= database.firstId) return false
     // A lineage names a limited number of origins. Its ancestors name the earlier ones.
-    if (ancestor !== undefined && !overlap(other.lines, origins)) {
+    if (ancestor !== undefined && other.lines.isDisjointFrom(origins)) {
       for (const line of ancestor.origins) origins.add(line)
       ancestor = undefined
     }
-    if (overlap(other.lines, origins)) ancestor = other
+    if (!other.lines.isDisjointFrom(origins)) ancestor = other
     // A second restore of the same original at the same location also follows the first.
-    return ancestor === other || (hasLocationOf(database, other) && overlap(database.origins, other.origins))
+    return ancestor === other || (hasLocationOf(database, other) && !database.origins.isDisjointFrom(other.origins))
   })
 }
 

@@ -3,7 +3,7 @@
 import { invalid, VarveError } from '../../base/errors.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import { checkOptions } from '../../base/known-options.ts'
-import { describeType, type Encoding, encodeKey, encodeValue, isWellFormed } from '../../bytes/codec.ts'
+import { describeType, type Encoding, encodeKey, encodeValue } from '../../bytes/codec.ts'
 import {
   type Codec,
   counterCodecOf,
@@ -217,7 +217,7 @@ function coderOf(
 function ownBytes(what: string, encoded: string | Uint8Array): Buffer {
   const short = typeof encoded === 'string' && shortAsciiOf(encoded)
   if (short) return short
-  if (typeof encoded !== 'string' || isWellFormed(encoded)) return Buffer.from(encoded)
+  if (typeof encoded !== 'string' || encoded.isWellFormed()) return Buffer.from(encoded)
   throw invalid(`A ${what} has a lone surrogate, which utf8 cannot hold.`)
 }
 

@@ -9,18 +9,8 @@ type Key = string | Uint8Array
 export function checkTarget(target: unknown): void {
   if (!(target instanceof Uint8Array))
     throw invalid(`The target must be a Uint8Array or Buffer, not ${describeType(target)}.`)
-  if (target.length === 0 && isDetached(target.buffer))
+  if (target.length === 0 && (target.buffer as ArrayBuffer).detached)
     throw invalid('The memory of the target was transferred. Pass a buffer that this thread still owns.')
-}
-
-// Node.js 20 lacks the property `detached`.
-function isDetached(buffer: ArrayBufferLike): boolean {
-  try {
-    new Uint8Array(buffer, 0, 0)
-    return false
-  } catch {
-    return true
-  }
 }
 
 /** Returns the size, or throws if the target is shorter. */

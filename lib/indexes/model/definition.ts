@@ -7,7 +7,7 @@ import { bytesOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
-import { decodeLeniently, isWellFormed } from '../../bytes/codec.ts'
+import { decodeLeniently } from '../../bytes/codec.ts'
 import { type Encodings, keyEncodingOf, valueEncodingOf } from '../../bytes/encodings.ts'
 import { explained, shown, shownKey } from '../../bytes/explained.ts'
 import { compiledOf } from '../schema/attributes.ts'
@@ -333,7 +333,7 @@ const schemaKeyBytesMax = keyBytesMax - 1024
 /** Returns undefined if the index key is too long, or has no term. */
 function termWithin(key: unknown, roomBytes: number): string | undefined {
   // An error takes far longer than this test.
-  if (typeof key === 'string' && !isWellFormed(key)) return undefined
+  if (typeof key === 'string' && !key.isWellFormed()) return undefined
   try {
     const term = termOf(key)
     return term.length <= roomBytes ? term : undefined

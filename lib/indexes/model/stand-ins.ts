@@ -18,7 +18,6 @@ import { createHash } from 'node:crypto'
 import { VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
-import { isWellFormed } from '../../bytes/codec.ts'
 import { rounded } from './exact-terms.ts'
 import { depthMax, termOf } from './spans.ts'
 
@@ -56,7 +55,7 @@ export const isLongText = ({ length }: Text): boolean => length > keptLength
 /** Whether a text has a lone surrogate, or looks like a stand-in. */
 export const isAmbiguous = (text: Text): boolean =>
   typeof text === 'string'
-    ? !isWellFormed(text) || signs.test(text)
+    ? !text.isWellFormed() || signs.test(text)
     : Buffer.from(text).includes(signBytes, 0, 'latin1')
 
 /** Whether a lookup of this index key has to check the document. */

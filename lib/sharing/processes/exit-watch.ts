@@ -18,7 +18,7 @@ const checkMs = 1_000
 const streams = ['PipeWrap', 'TTYWrap']
 
 const hasOtherWork = (): boolean =>
-  process.connected === true || process.getActiveResourcesInfo?.().every((name) => streams.includes(name)) !== true
+  process.connected === true || process.getActiveResourcesInfo().some((name) => !streams.includes(name))
 
 export class ExitWatch {
   readonly #activity: () => Activity | undefined

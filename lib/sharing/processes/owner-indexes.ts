@@ -116,8 +116,7 @@ export class OwnerIndexes {
 
   /** Takes new claims of a process, without replacing the index of another one. */
   note(from: Declarer, claims: readonly (IndexClaim & Pick<Claim, 'failure'>)[]): void {
-    const known = this.#claims.get(from) ?? new Map<string, Claim>()
-    this.#claims.set(from, known)
+    const known = this.#claims.getOrInsertComputed(from, () => new Map())
     for (const claim of claims) {
       const knownSpace = this.#of(claim).space
       if ((claim.spaceId ?? knownSpace.id) === knownSpace.id) known.set(indexKey(claim), { ...claim, knownSpace })

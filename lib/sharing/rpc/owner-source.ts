@@ -26,8 +26,7 @@ export class OwnerSource<Sender> {
   async run(sender: Sender, call: SourceCall): Promise<Outcome> {
     const source = this.#source
     source.checkOpen()
-    const readers = this.#readers.get(sender) ?? new Map<number, LogReader>()
-    this.#readers.set(sender, readers)
+    const readers = this.#readers.getOrInsertComputed(sender, () => new Map())
     const { lineage } = source
     if (call.type === 'greet') return { result: { lineage, start: source.start } }
     if (call.type === 'sync') await source.sync(call.index)

@@ -7,7 +7,10 @@ const ioThreadsMax = 8
 /** From three cores on, one is left for the log, compactions and the garbage collector. */
 export const ioThreadsFor = (cores: number): number => Math.max(1, Math.min(Math.floor(cores) - 1, ioThreadsMax))
 
-/** The cores that the process may use. Node.js 20 does not know of a quota, as a container has. */
+/**
+ * The cores that the process may use. Node.js misses a quota of cgroup v1, and of several nested quotas it takes the
+ * outermost.
+ */
 export const usableCores = (): number => Math.min(availableParallelism(), quotaCores())
 
 /** The lowest CPU quota of the process's cgroup and its visible parents, in cores; Infinity without one. */

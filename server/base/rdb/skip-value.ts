@@ -73,8 +73,7 @@ function strings(input: RdbInput, count: number): number {
 
 /** id · count · field names */
 export function skipTemplate(input: RdbInput): void {
-  const sizes = templateSizes.get(input) ?? new Map<number, number>()
-  templateSizes.set(input, sizes)
+  const sizes = templateSizes.getOrInsertComputed(input, () => new Map())
   if (sizes.size === templatesMax) unsupported(`it has over ${templatesMax} templates of hashes`)
   sizes.set(input.length(), strings(input, input.length()))
 }

@@ -36,8 +36,7 @@ export function withNextKeys(
   if (first.value.length === 0 || !key.subarray(prefix.length).equals(first.value)) return obstacle
   const { database, caller } = db
   const { reads } = caller.server.store
-  const queues = running.get(reads) ?? new Map<string, Promise<unknown>>()
-  running.set(reads, queues)
+  const queues = running.getOrInsertComputed(reads, () => new Map())
   const name = `${database} ${argument(request.args, 0).toString('latin1')}`
   // The reads begin now, because a job that has other replies drops the CacheMiss.
   if (!queues.has(name) && queues.size < queuesMax) {

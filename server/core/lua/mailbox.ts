@@ -12,9 +12,6 @@ export interface Message<Head> {
   readonly buffers: Buffer[]
 }
 
-/** TypeScript has it only in a newer library. */
-const { waitAsync } = Atomics as unknown as { waitAsync(...args: [Int32Array, number, number]): { value: unknown } }
-
 export const mailboxBytes = 2 ** 18
 // The indexes of the 32-bit words. The bytes of the buffers follow their lengths.
 const activeSide = 0
@@ -81,7 +78,7 @@ export class Mailbox<Sent, Received> {
 
   /** Resolves when a message may have arrived, or after `close`. */
   async arrival(): Promise<void> {
-    await waitAsync(this.#words, activeSide, this.#other).value
+    await Atomics.waitAsync(this.#words, activeSide, this.#other).value
   }
 
   /** REQUIRES: a message has arrived. */

@@ -17,7 +17,6 @@ export async function* decodeStream(input: AsyncIterable<Buffer>, options: Optio
   let previous: Buffer | undefined
   const decode = (chunk?: Buffer): string => {
     try {
-      // Without `stream`, Node.js 20 takes Windows-1252 for Latin-1. So the call that ends the text has no bytes.
       return decoder.decode(chunk, { stream: chunk !== undefined })
     } catch {
       throw wrongEncoding(options, line + lineEndsBeforeFault(decoder.encoding, previous, chunk))

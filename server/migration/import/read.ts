@@ -60,9 +60,7 @@ async function* entriesOf(
 
 /** The whole text. Line ends of old Macs become LF, so that lines can be counted. */
 async function wholeOf(text: AsyncIterable<string>): Promise<string> {
-  const chunks: string[] = []
-  for await (const chunk of text) chunks.push(chunk)
-  const joined = chunks.join('')
+  const joined = (await Array.fromAsync(text)).join('')
   return joined.includes('\n') ? joined : joined.replaceAll('\r', '\n')
 }
 

@@ -1,7 +1,6 @@
 // Records the states of a database with all kinds of data through restarts and lost disks, and restores random ones.
 import { rmSync } from 'node:fs'
 import { expect } from 'vitest'
-import { gather } from '../../../lib/backup/buckets/chunks.ts'
 import {
   archiveSpans,
   type BucketOptions,
@@ -24,8 +23,8 @@ async function stateOf(db: Database): Promise<string> {
     db.spaces(),
     await Promise.all(spaces.map((space) => space.iterator().all())),
     await usersOf(db).index('born').iterator().all(),
-    await gather(db.hash('hash')),
-    await gather(db.list('list'))
+    await Array.fromAsync(db.hash('hash')),
+    await Array.fromAsync(db.list('list'))
   ])
 }
 

@@ -2,7 +2,6 @@
 import { createCipheriv } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { type Bucket, openBucket } from '../../../lib/backup/buckets/bucket.ts'
-import { gather } from '../../../lib/backup/buckets/chunks.ts'
 import type { BucketOptions } from '../../../lib/options/bucket.ts'
 import { atEnd } from '../cleanup.ts'
 
@@ -22,7 +21,7 @@ export function bucketAt(...args: Parameters<typeof openBucket>): Bucket {
 }
 
 export const namesIn = async (bucket: Bucket, folder = '', after?: string): Promise<string[]> =>
-  (await gather(bucket.list(folder, { after }))).map(({ name }) => name)
+  (await Array.fromAsync(bucket.list(folder, { after }))).map(({ name }) => name)
 
 const one = Buffer.from('1')
 let prefixes = 0
@@ -48,12 +47,14 @@ function objectTests(fresh: () => Bucket): void {
       const bytes = noise(size)
       await bucket.upload('f/o', size, [bytes.subarray(0, 7), bytes.subarray(7)])
       expect((await bucket.get('f/o'))?.equals(bytes), `${size} bytes`).toBe(true)
-      expect(await gather(bucket.list('f'))).toMatchObject([{ name: 'o', bytes: size, modifiedMs: expect.any(Number) }])
+      expect(await Array.fromAsync(bucket.list('f'))).toMatchObject([
+        { name: 'o', bytes: size, modifiedMs: expect.any(Number) }
+      ])
     }
     await bucket.delete('f/o')
     await bucket.delete('f/o')
     expect(await bucket.get('f/o')).toBeUndefined()
-    await expect(gather(bucket.download('f/o'))).rejects.toMatchObject({ code: 'VARVE_NOT_FOUND' })
+    await expect(Array.fromAsync(bucket.download('f/o'))).rejects.toMatchObject({ code: 'VARVE_NOT_FOUND' })
   })
 
   // SeaweedFS may take a second for each competitor.
@@ -102,8 +103,8 @@ function folderTests(fresh: () => Bucket): void {
     expect(await namesIn(bucket, 'log', '1')).toEqual(['3', '4', '5'])
     expect(await namesIn(bucket.at('log'), '', '2')).toEqual(['3', '4', '5'])
     expect([await namesIn(bucket), await bucket.folders('')]).toEqual([['top'], ['log', 'log2', 'log3']])
-    expect(await gather(bucket.list('log', { startsWith: '3' }))).toMatchObject([{ name: '3' }])
-    expect(await gather(bucket.list('log', { startsWith: '2' }))).toEqual([])
+    expect(await Array.fromAsync(bucket.list('log', { startsWith: '3' }))).toMatchObject([{ name: '3' }])
+    expect(await Array.fromAsync(bucket.list('log', { startsWith: '2' }))).toEqual([])
     expect(await bucket.folders('', { startsWith: 'log' })).toEqual(['log', 'log2', 'log3'])
     expect(await bucket.folders('', { startsWith: 'log2' })).toEqual(['log2'])
     expect(await bucket.at('log').at('deep').get('1')).toEqual(one)

@@ -6,7 +6,6 @@
 import { isCorruption, VarveError } from '../../../base/errors.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
-import { gather } from '../../buckets/chunks.ts'
 import { isCold } from '../../buckets/cold.ts'
 import type { Keyring } from '../../copies/keyring.ts'
 import { cataloguePattern, digitsOf } from '../../copies/repository/files.ts'
@@ -102,7 +101,8 @@ export class Chain {
     for (let isFull = true; isFull; ) {
       const length = Math.min(requestsMax, Math.ceil(count / pageObjects / 2))
       const starts = Array.from({ length }, (_, at) => next + at * pageObjects)
-      const pageAt = (start: number) => gather(this.#listInTurn(start, Math.min(last, start + pageObjects - 1)))
+      const pageAt = (start: number) =>
+        Array.fromAsync(this.#listInTurn(start, Math.min(last, start + pageObjects - 1)))
       for (const page of await Promise.all(starts.map(pageAt))) {
         yield* page
         next = (page.at(-1)?.number ?? next - 1) + 1
@@ -141,7 +141,7 @@ export class Chain {
   /** Uses a listing, because S3 may answer a read of a missing object with "access denied". */
   async has(number: number): Promise<boolean> {
     const startsWith = digitsOf(number)
-    const found = await gather(this.bucket.list('log', { startsWith, signal: this.signal }))
+    const found = await Array.fromAsync(this.bucket.list('log', { startsWith, signal: this.signal }))
     return found.some(({ name }) => name === startsWith)
   }
 
@@ -167,7 +167,7 @@ export class Chain {
 
   /** The numbers of the base backups, in ascending order. */
   async #bases(): Promise<number[]> {
-    const listed = await gather(this.bucket.list('backups', { signal: this.signal }))
+    const listed = await Array.fromAsync(this.bucket.list('backups', { signal: this.signal }))
     const ids = listed.flatMap(({ name }) => cataloguePattern.exec(`backups/${name}`)?.[1] ?? [])
     return ids.map(Number).sort((a, b) => a - b)
   }

@@ -4,7 +4,6 @@
 import native from '#native'
 import { VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
-import { gather } from '../../buckets/chunks.ts'
 import type { ListedObject as StoredObject } from '../../buckets/store.ts'
 import { decodeCatalogue } from '../../copies/catalogue.ts'
 import { CatalogueCache, type KnownTables } from '../../copies/repository/catalogue-cache.ts'
@@ -63,7 +62,7 @@ export class Audit {
     const base = idOf(catalogue)
     const isCovered = base >= tail.basesFrom && base <= tail.number
     const first = isCovered ? Math.max(1, base) : tail.number
-    const log = this.#counted(await gather(chain.list(first)))
+    const log = this.#counted(await Array.fromAsync(chain.list(first)))
     let finding: Finding = { base, endsAtTail: log.at(-1)?.number === tail.number }
     try {
       if (base < knownBase) throw missingCatalogue(chain, knownBase)
@@ -86,7 +85,7 @@ export class Audit {
 
   async #newestCatalogue({ bucket, signal }: Chain): Promise<StoredObject | undefined> {
     let newest: StoredObject | undefined
-    for (const one of this.#counted(await gather(bucket.list('backups', { signal })))) {
+    for (const one of this.#counted(await Array.fromAsync(bucket.list('backups', { signal })))) {
       if (idOf(one) > idOf(newest)) newest = one
     }
     return newest
@@ -96,7 +95,7 @@ export class Audit {
     const { bucket, signal } = chain
     const tables = await this.#tablesOf(chain, catalogue)
     if (tables.size === 0) return
-    const listed = this.#counted(await gather(bucket.list('tables', { signal })))
+    const listed = this.#counted(await Array.fromAsync(bucket.list('tables', { signal })))
     const stored = new Map(listed.map((one) => [`tables/${one.name}`, one]))
     for (const [id, { bytes }] of tables) {
       const name = storedNameOfId(id)

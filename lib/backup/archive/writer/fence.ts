@@ -11,7 +11,6 @@
 import { sleep } from '../../../base/clock.ts'
 import { VarveError } from '../../../base/errors.ts'
 import { keepAliveTimers, timers } from '../../../base/timers.ts'
-import { gather } from '../../buckets/chunks.ts'
 import { Chain } from '../log/chain.ts'
 import { following, type Link } from '../log/log-object.ts'
 import { conflict } from './succession.ts'
@@ -85,7 +84,7 @@ export class Fence {
   async #awaitWriter(nextMs: number): Promise<void> {
     const chain = this.#chain
     const beganMs = timers.monotonicMs()
-    const [last, fence] = await gather(chain.list(this.#number - 1, this.#number))
+    const [last, fence] = await Array.fromAsync(chain.list(this.#number - 1, this.#number))
     const passedMs = Math.max(0, (fence?.modifiedMs ?? 0) - (last?.modifiedMs ?? 0) - storeClockStepMs)
     while (timers.monotonicMs() - beganMs < nextMs - passedMs && !(await chain.has(this.#number + 1)))
       await sleep(keepAliveTimers, pollMs.restore, chain.signal)

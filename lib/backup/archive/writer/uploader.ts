@@ -10,7 +10,6 @@
 import { isKeyError, VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
 import { isInHistory, pointAt } from '../../../engine/tree/lineage.ts'
-import { gather } from '../../buckets/chunks.ts'
 import { isColdClass } from '../../buckets/cold.ts'
 import { Cancellation } from '../../copies/cancellation.ts'
 import { type Catalogue, decodeCatalogue } from '../../copies/catalogue.ts'
@@ -477,7 +476,7 @@ interface LostEnd {
  */
 async function findLostEnd(chain: Chain, local: LocalLog): Promise<LostEnd | undefined> {
   const base = await chain.newestBase()
-  const listed = await gather(chain.list(base))
+  const listed = await Array.fromAsync(chain.list(base))
   const number = listed.at(-1)?.number ?? base
   const candidates = listed.filter(({ bytes, storageClass }) => bytes > 0 && !isColdClass(storageClass))
   for (const one of candidates.slice(-damagedMax).reverse()) {

@@ -9,7 +9,6 @@ import type { Cancel } from '../../../base/clock.ts'
 import { VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
-import { gather } from '../../buckets/chunks.ts'
 import { bucketError } from '../../buckets/store.ts'
 
 export type Kind = 'add' | 'remove'
@@ -68,7 +67,9 @@ export class Lease {
   /** Whether a lease of this kind is held, other than `own`. Removes abandoned leases. */
   isHeld(kind: Kind, own?: Lease): Promise<boolean> {
     return this.whileValid(async (options) => {
-      const leases = (await gather(this.#locks.list('', options))).filter(({ name }) => leasePattern.test(name))
+      const leases = (await Array.fromAsync(this.#locks.list('', options))).filter(({ name }) =>
+        leasePattern.test(name)
+      )
       const nowMs = leases.find(({ name }) => name === this.#name)?.modifiedMs
       if (nowMs === undefined) throw bucketError(`${this.#locks.url} does not list an object that was just written.`)
       let isHeld = false

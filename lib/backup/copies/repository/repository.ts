@@ -17,7 +17,6 @@ import type { TableFile } from '../../../engine/tree/version.ts'
 import { parseLocation } from '../../../options/bucket.ts'
 import { systemClock } from '../../../options/options.ts'
 import { Bucket, type BucketAccess, openBucket } from '../../buckets/bucket.ts'
-import { gather } from '../../buckets/chunks.ts'
 import { isCold } from '../../buckets/cold.ts'
 import type { OutageWait } from '../../buckets/outage.ts'
 import {
@@ -107,8 +106,8 @@ export async function withRepository<Result>(
 
 // Pruning also removes the tables of a first backup that was abandoned.
 async function isEmpty(files: RepositoryFiles, access: Access): Promise<boolean> {
-  if ((await gather(files.list('backups'))).length > 0) return false
-  return access !== 'remove' || (await gather(files.list('tables'))).length === 0
+  if ((await Array.fromAsync(files.list('backups'))).length > 0) return false
+  return access !== 'remove' || (await Array.fromAsync(files.list('tables'))).length === 0
 }
 
 // The path and the URL of a directory lead to the same kind of repository, so that both use the same lock.
@@ -210,7 +209,7 @@ export class BackupRepository {
 
   /** Lists the tables. The returned function tells why a restore could not use one of them, or gives undefined. */
   async tableFaults(): Promise<(table: TableFile) => Promise<VarveError | 'missing' | undefined>> {
-    const stored = new Map((await gather(this.#files.list('tables'))).map((file) => [file.name, file]))
+    const stored = new Map((await Array.fromAsync(this.#files.list('tables'))).map((file) => [file.name, file]))
     return async (table) => {
       const file = stored.get(storedName(table))
       if (file?.bytes !== table.fileBytes) return 'missing'
@@ -289,7 +288,10 @@ export class BackupRepository {
       const { listed, tables } = await this.inventory()
       if (listed.some(({ error }) => error !== undefined)) return []
       const needed = new Set([...tables.keys()].map(storedNameOfId))
-      const files = [...(await gather(this.#files.list('tables'))), ...(await gather(this.#files.list('backups')))]
+      const files = [
+        ...(await Array.fromAsync(this.#files.list('tables'))),
+        ...(await Array.fromAsync(this.#files.list('backups')))
+      ]
       const unused = files.filter(({ name }) => removablePattern.test(name) && !needed.has(name))
       return choose(unused, listed)
     })

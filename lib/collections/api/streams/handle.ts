@@ -1,5 +1,4 @@
 // StreamHandle: what a stream, its groups and their consumers share: ids, ranges, and the conversion of entries.
-import { isWellFormed } from '../../../bytes/codec.ts'
 import { explained, shown } from '../../../bytes/explained.ts'
 import { highestId, lowestId, neighbourOf, parseId, type StreamId, textOfId } from '../../structures/streams/ids.ts'
 import type { BoundKey, Coder, Item, Items } from '../backend.ts'
@@ -63,7 +62,7 @@ export class StreamHandle<Fields> {
   }
 
   name(given: unknown, what: 'group' | 'consumer'): string {
-    if (typeof given === 'string' && isWellFormed(given)) return given
+    if (typeof given === 'string' && given.isWellFormed()) return given
     throw this.calls.invalid(`takes a well-formed string as the name of a ${what}, not ${shown(given)}`)
   }
 

@@ -20,7 +20,7 @@ import { noBytes } from '../../../base/empty.ts'
 import { invalid, VarveError } from '../../../base/errors.ts'
 import { SortedKeys } from '../../../base/sorted-keys.ts'
 import type { Batch } from '../../../bytes/batch.ts'
-import { describeType, isWellFormed } from '../../../bytes/codec.ts'
+import { describeType } from '../../../bytes/codec.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
 import { type Closable, isIoError, withRetries } from '../../../disk/retries.ts'
 import { EntryIterator, type IteratorContext } from '../../read/iterator.ts'
@@ -535,7 +535,7 @@ function checkName(name: unknown): asserts name is string {
   if (bytes > nameBytesMax) {
     throw invalid(`The name of a space is limited to ${nameBytesMax} bytes of utf8; this one has ${bytes}.`)
   }
-  if (!isWellFormed(name)) throw invalid('The name of a space has a lone surrogate, which utf8 cannot hold.')
+  if (!name.isWellFormed()) throw invalid('The name of a space has a lone surrogate, which utf8 cannot hold.')
 }
 
 function storedNames(context: Pick<IteratorContext, 'engine' | 'slabs' | 'clock' | 'turn'>): EntryIterator {

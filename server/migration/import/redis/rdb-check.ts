@@ -160,7 +160,7 @@ export async function checkRdb(
   if (file.length > smallBytesMax) {
     walk.onRead = () => progress.update({ done: input.offset, total: file.length })
     file.sumAhead(endBeforeMark(file) - checksumBytes)
-    // The young generation would grow to 48 MB, although few objects survive.
+    // The young generation would grow to 96 MiB, although few objects survive.
     setV8Flag('--semi-space-growth-factor=1')
   }
   try {

@@ -82,8 +82,7 @@ export class Counters implements Workload<Router> {
   }
 
   async #sessionIn(router: Router, shardId: string): Promise<Session> {
-    const sessions = this.#sessions.get(router) ?? new Map<string, Session>()
-    this.#sessions.set(router, sessions)
+    const sessions = this.#sessions.getOrInsertComputed(router, () => new Map())
     while (!sessions.has(shardId)) {
       const [id] = (await router.askShard(shardId, [['VARVE.SESSION', 'OPEN']])) ?? []
       if (id === undefined || id instanceof ReplyError) await this.#startOver(router)

@@ -4,7 +4,6 @@ import { expect, test, vi } from 'vitest'
 import { Chain, logObjectName } from '../../../../lib/backup/archive/log/chain.ts'
 import { BaseCost } from '../../../../lib/backup/archive/writer/base-cost.ts'
 import { Overload } from '../../../../lib/backup/archive/writer/overload.ts'
-import { gather } from '../../../../lib/backup/buckets/chunks.ts'
 import { timers } from '../../../../lib/base/timers.ts'
 import { Database } from '../../../../lib/database/database.ts'
 import { emptyVersion, type TableFile } from '../../../../lib/engine/tree/version.ts'
@@ -59,7 +58,7 @@ test('the pages of a long log are listed side by side, and a late page makes no 
     for (const number of numbers) s3.objects.set(`db/${logObjectName(number)}`, { bytes: Buffer.of(1) })
   }
   const chain = new Chain(bucketAt(url, bucket), new AbortController().signal)
-  const listed = async (last?: number) => (await gather(chain.list(1, last))).map(({ number }) => number)
+  const listed = async (last?: number) => (await Array.fromAsync(chain.list(1, last))).map(({ number }) => number)
   const early = all.filter((number) => number <= 3500 || number > 4000)
   store(early)
   expect(await listed()).toEqual(early)

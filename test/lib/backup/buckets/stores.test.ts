@@ -7,7 +7,6 @@ import native from '#native'
 import { requestUrl } from '../../../../lib/backup/buckets/aws/s3-client.ts'
 import { partSizeFor } from '../../../../lib/backup/buckets/aws/s3-store.ts'
 import type { Bucket } from '../../../../lib/backup/buckets/bucket.ts'
-import { gather } from '../../../../lib/backup/buckets/chunks.ts'
 import { decrypt, encrypt } from '../../../../lib/backup/buckets/encryption.ts'
 import { Disk } from '../../../../lib/disk/fs.ts'
 import { checkBucketOptions, parseLocation } from '../../../../lib/options/bucket.ts'
@@ -260,9 +259,9 @@ describe('a directory', () => {
 
 describe('encryption', () => {
   const key = parseKey(encryptionKey)
-  const seal = async (bytes: Buffer) => Buffer.concat(await gather(encrypt(key, noise(32), 'f/o', [bytes])))
+  const seal = async (bytes: Buffer) => Buffer.concat(await Array.fromAsync(encrypt(key, noise(32), 'f/o', [bytes])))
   const codeOf = async (stored: Buffer, name = 'f/o') =>
-    (await failureOf(() => gather(decrypt(key, name, 'url', [stored])))).code
+    (await failureOf(() => Array.fromAsync(decrypt(key, name, 'url', [stored])))).code
 
   test('keeps its format', async () => {
     expect((await seal(value)).toString('base64')).toBe(

@@ -74,13 +74,10 @@ describe.each(encodings)('valueEncoding %s', (encoding) => {
       const [before, values, after] = [await read(db), await read(db), await read(db)]
       values.forEach((value, i) => {
         const copy = Buffer.from(value)
-        // For memory that must not be transferred, Node.js 20 sends a copy, and later versions throw.
         const came = send(port1, port2, value)
-        if (came !== undefined) expect(came.equals(copy)).toBe(true)
-        // Only values with memory of their own may be transferred.
-        const isGone = value.buffer.byteLength === 0 && copy.length > 0
-        if (isGone) expect(copy.length).toBeGreaterThan(4096)
-        else expect(copy.equals(value)).toBe(true)
+        // Only values with memory of their own can be transferred.
+        if (copy.length > 0) expect(came === undefined).toBe(copy.length <= 4096)
+        expect(copy.equals(came ?? value)).toBe(true)
         expect(asNumbers(values.slice(i + 1))).toEqual(right.slice(i + 1))
       })
       port1.close()
