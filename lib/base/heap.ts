@@ -8,6 +8,8 @@
 // Only the process that decides a write applies them. Recovery and followers do not.
 
 import { VarveError } from './errors.ts'
+import { availableMemoryBytes } from './memory.ts'
+import { nodeFlags } from './node-flags.ts'
 
 /** Estimates in bytes. The contents of buffers lie outside of the heap. */
 export const heapCosts = {
@@ -29,7 +31,7 @@ export const heapCosts = {
 const mib = 2 ** 20
 /** A size for which every heap has room. Up to it, the size of the heap is not looked up. */
 const harmlessBytes = 4 * mib
-/** The part of V8's limit that only new objects use. It is larger from Node.js 24 on. */
+/** The estimates allow for this much of V8's limit that only new objects use. */
 const youngBytesMin = 48 * mib
 /** V8 collects garbage when half of the free room is used. So at this share, live objects fill 60 % or more. */
 const fullShare = 0.8
@@ -40,11 +42,15 @@ let limits: { readonly allBytes: number; readonly oldBytes: number } | undefined
 
 function limitsOfHeap(): NonNullable<typeof limits> {
   if (limits !== undefined) return limits
-  const allBytes = v8().getHeapStatistics().heap_size_limit
-  const flags = `${process.env['NODE_OPTIONS']} ${process.execArgv.join(' ')}`
-  const givenMib = Number([...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1])
-  const oldBytes = Math.max(allBytes / 2, allBytes - youngBytesMin)
-  limits = { allBytes, oldBytes: givenMib > 0 ? Math.min(oldBytes, givenMib * mib) : oldBytes }
+  const limitBytes = v8().getHeapStatistics().heap_size_limit
+  // V8 does not report the limit of its young generation. By default that is 24 MiB for each GiB of memory, up to 96.
+  const youngBytes = Math.max(youngBytesMin, Math.min(96 * mib, (availableMemoryBytes() * 24) / 1_024))
+  const givenMib =
+    Number([...nodeFlags().matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1]) ||
+    process.getBuiltinModule('node:worker_threads').resourceLimits.maxOldGenerationSizeMb ||
+    Number.POSITIVE_INFINITY
+  const oldBytes = Math.min(Math.max(limitBytes / 2, limitBytes - youngBytes), givenMib * mib)
+  limits = { allBytes: Math.min(limitBytes, oldBytes + youngBytesMin), oldBytes }
   return limits
 }
 
