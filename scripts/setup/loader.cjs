@@ -12,8 +12,20 @@ const bundles = new Map()
 const running = new Set()
 const completed = new Set()
 const toComplete = []
+const nodeMajorMin = 26
+
+/** This file has to parse in an old Node.js. Bun and Deno report versions of Node.js that say little about them. */
+function checkRuntime(name) {
+  const { node, bun, deno } = process.versions
+  if (Number.parseInt(node, 10) >= nodeMajorMin || bun || deno) return
+  const text = `varve needs Node.js ${nodeMajorMin} or later, and this is ${node}. Upgrade Node.js: https://nodejs.org/en/download`
+  if (name !== 'cli') throw new Error(text)
+  console.error(text)
+  process.exit(1)
+}
 
 function fileOf(name) {
+  checkRuntime(name)
   if (typeof __dirname !== 'string')
     throw new Error(
       'varve cannot run inside a bundle that is an ES module. Mark it as external (esbuild: --external:varve).'

@@ -23,14 +23,7 @@ function existingParent(path: string): string {
   return place
 }
 
-const nodeVersionMin = [20, 19] as const
-
-function nodeFinding(): Finding {
-  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
-  const text = `${process.version} on ${process.platform}-${process.arch}`
-  const isOld = major < nodeVersionMin[0] || (major === nodeVersionMin[0] && minor < nodeVersionMin[1])
-  return isOld ? bad('node', `${text}; varve needs ${nodeVersionMin.join('.')} or later`) : well('node', text)
-}
+const nodeFinding = (): Finding => well('node', `${process.version} on ${process.platform}-${process.arch}`)
 
 async function addonFinding(): Promise<Finding> {
   try {
