@@ -1,8 +1,9 @@
-// Node's permission model (--permission). Node.js checks only its own modules, so varve checks each directory before the
-// addon uses it.
+// Node's permission model (--permission). Node.js checks only its own modules, so varve checks each directory and port
+// before the addon uses it.
 
 import { join } from 'node:path'
 import { VarveError } from './errors.ts'
+import { nodeFlags } from './node-flags.ts'
 
 const flags: Readonly<Record<string, string>> = {
   FileSystemRead: '--allow-fs-read',
@@ -17,8 +18,15 @@ const refusal = (what: string, flag: string): string =>
 
 type Access = 'read' | 'write'
 
+/** With --permission-audit, `has` answers as under the model, but Node.js refuses nothing. */
+const isAudit = (): boolean => /--permission[-_]audit/.test(nodeFlags())
+
 export const isForbidden = (access: Access, path: string): boolean =>
-  process.permission?.has(`fs.${access}`, path) === false
+  process.permission?.has(`fs.${access}`, path) === false && !isAudit()
+
+/** If the model forbids the network: a message that names the missing flag. `what` is the refused action. */
+export const networkFault = (what: string): string | undefined =>
+  process.permission?.has('net') === false && !isAudit() ? refusal(what, '--allow-net') : undefined
 
 /** Throws VARVE_IO_ERROR if the model forbids the access to a directory. */
 export function checkPermission(access: Access, path: string): void {

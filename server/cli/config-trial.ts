@@ -5,7 +5,7 @@ import { accessSync, constants, existsSync, lstatSync, statSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { dirname, join, resolve, sep } from 'node:path'
 import { open } from '../../lib/index.ts'
-import { messageOf } from '../../lib/internal/base.ts'
+import { messageOf, networkFault } from '../../lib/internal/base.ts'
 import { ownerOf } from '../../lib/internal/member.ts'
 import { checkArchiveUnused, checkNoOtherStore, clusterFileName, keyOption } from '../../lib/internal/tools.ts'
 import type { Effective } from '../base/config/load.ts'
@@ -80,7 +80,9 @@ function loginRules(effective: Effective): Rule[] {
 }
 
 /** Listens on a free port of each host. The configured port may belong to the running server. */
-function hostRules(effective: Effective): Promise<Rule[]> {
+async function hostRules(effective: Effective): Promise<Rule[]> {
+  // `validate` reports this.
+  if (networkFault('that') !== undefined) return []
   const hosts = new Map(portsOf(effective).map(({ hostName, host }) => [hostName, host]))
   const tries = [...hosts].filter(([, host]) => !isWildcard(host))
   return Promise.all(

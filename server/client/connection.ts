@@ -1,7 +1,7 @@
 // Connection: one socket of a client to a server, after its handshake.
 
 import type { Socket } from 'node:net'
-import { noBytes, onAbort } from '../../lib/internal/base.ts'
+import { noBytes, onAbort, permissionFault } from '../../lib/internal/base.ts'
 import { lookupCause } from '../../lib/internal/names.ts'
 import { endpointText } from '../base/net/addresses.ts'
 import { withKeepAlive } from '../base/net/keep-alive.ts'
@@ -282,7 +282,7 @@ function clientErrorOf(reason: EndReason, target: Target): ClientError {
   if (reason instanceof ReplyError) return errorOfReply(reason)
   if (reason instanceof ChannelError && reason.code === 'ERR_PROTOCOL')
     return new ClientError('PROTOCOL', reason.message, { cause: reason.cause })
-  return unreachable(target, reason.message, reason)
+  return unreachable(target, permissionFault(reason, 'it')?.slice(0, -1) ?? reason.message, reason)
 }
 
 export function unreachable(target: Target, why: string, cause?: unknown): ClientError {

@@ -4,7 +4,7 @@
 
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
-import { isUrl, messageOf } from '../../lib/internal/base.ts'
+import { isUrl, messageOf, networkFault } from '../../lib/internal/base.ts'
 import { parseCredentials } from '../../lib/internal/tools.ts'
 import type { ServerConfig } from '../base/config/config.ts'
 import { type KeyName, keyNames } from '../base/config/keys.ts'
@@ -152,7 +152,13 @@ function listeningRules(effective: Effective): Rule[] {
     const fault = `${other.name} and ${name} are both ${port}. Give each its own port.`
     return [isSet(effective, name) ? name : other.name, fault]
   })
-  return [...clashes, ['server.socket', socket && socketPathFault(resolve(socket.path))]]
+  const listener = socket === undefined ? portsOf(effective)[0]?.name : 'server.socket'
+  return [
+    ...clashes,
+    ['server.socket', socket && socketPathFault(resolve(socket.path))],
+    // The addon would listen without the right, and Node.js would throw an uncaught error.
+    [listener ?? 'server.port', listener && networkFault('a server to listen')]
+  ]
 }
 
 function accessRules({ auth, tls }: ServerConfig, readsFiles: boolean): Rule[] {

@@ -7,7 +7,7 @@
 //   4  damaged data
 //   130  stopped by Ctrl-C
 
-import { messageOf } from '../../../lib/internal/base.ts'
+import { messageOf, permissionFault } from '../../../lib/internal/base.ts'
 import { type Endpoint, endpointText } from '../../base/net/addresses.ts'
 import { codeOf } from '../../start/errors.ts'
 
@@ -45,6 +45,8 @@ export function connectionExit(error: unknown, server: Dialled): Exit {
   if (isExit(error)) return error
   const { host, socket } = server
   const endpoint = endpointText(server)
+  const forbidden = permissionFault(error, `a connection to ${endpoint}`)
+  if (forbidden !== undefined) return exit(exitCodes.connection, forbidden)
   if (socket !== undefined && ['ENOENT', 'ECONNREFUSED'].includes(codeOf(error)))
     return exit(
       exitCodes.connection,

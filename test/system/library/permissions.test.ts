@@ -9,23 +9,33 @@ import { runNode } from '../../support/varve.ts'
 import { root } from '../../tidy/files.ts'
 
 const app = scratch()
-const model = process.allowedNodeEnvironmentFlags.has('--permission') ? '--permission' : '--experimental-permission'
-const sockets = process.allowedNodeEnvironmentFlags.has('--allow-net') ? ['--allow-net'] : []
 const both = (path: string): string[] => [`--allow-fs-read=${path}`, `--allow-fs-write=${path}`]
 
 beforeAll(() => {
   const installed = join(app, 'node_modules/varve')
-  const parts = ['package.json', 'dist/lib/index.js', 'dist/server/start/index.js', 'dist/bundles', 'native/index.cjs']
+  const parts = [
+    'package.json',
+    'dist/lib/index.js',
+    'dist/server/start/index.js',
+    'dist/server/client/index.js',
+    'dist/bundles',
+    'native/index.cjs'
+  ]
   for (const part of [...parts, 'dist/server/core/lua'])
     cpSync(join(root, part), join(installed, part), { recursive: true })
   const prebuild = `prebuilds/${process.platform}-${process.arch}/${isLinux ? 'varve.glibc.node' : 'varve.node'}`
   cpSync(join(root, 'build/Release/varve.node'), join(installed, prebuild))
-  for (const name of ['pino-std-serializers', 'safe-stable-stringify'])
+  for (const name of ['pino-std-serializers', 'safe-stable-stringify', 'yaml', 'aws4fetch'])
     cpSync(join(root, 'node_modules', name), join(app, 'node_modules', name), { recursive: true })
 })
 
 /** Runs the calls one after the other, and returns the result or the message of each. */
-async function outcomes(flags: readonly string[], calls: readonly string[], env = {}): Promise<string[]> {
+async function outcomes(
+  flags: readonly string[],
+  calls: readonly string[],
+  env = {},
+  model = '--permission'
+): Promise<string[]> {
   const functions = calls.map((call) => `async (varve) => ${call}`)
   writeFileSync(
     join(app, 'main.mjs'),
@@ -59,7 +69,7 @@ test('the features need only the rights to their directories', async () => {
     ),
     `varve.destroy(${data})`
   ]
-  const flags = ['--allow-addons', ...sockets, ...both(base), ...both(temporary)]
+  const flags = ['--allow-addons', '--allow-net', ...both(base), ...both(temporary)]
   const env = { TMPDIR: temporary, TEMP: temporary }
   expect(await outcomes(flags, calls, env)).toEqual(['1', 'true', '1', '1', '1', 'undefined'])
   expect(readdirSync(temporary)).toEqual([])
@@ -79,7 +89,7 @@ test('errors name the flag for what Node.js refuses', async () => {
       `db.client().then((client) => client.call(['EVAL', 'for i = 1, 1e9 do end', 0]))`
     )
   ]
-  const flags = ['--allow-addons', ...sockets, ...both(own), `--allow-fs-read=${readable}`]
+  const flags = ['--allow-addons', '--allow-net', ...both(own), `--allow-fs-read=${readable}`]
   expect(await outcomes(flags, calls, { TMPDIR: readable, TEMP: readable })).toEqual(
     ['--allow-fs-write=', '--allow-fs-write=', '--allow-worker'].map((flag) => expect.stringContaining(`with ${flag}`))
   )
@@ -119,4 +129,39 @@ test('two rights with a wildcard may share a prefix', async () => {
   const [data, backups] = [join(scratch(), 'data')].flatMap((path) => [path, `${path}-backups`])
   const flags = ['--allow-addons', ...both(`${data}/*`), ...both(`${backups}/*`)]
   expect(await outcomes(flags, [using(`varve.open(${q(data)})`, `db.increment('n')`)])).toEqual(['1'])
+})
+
+test('without the right to use the network, each use of it is refused with the flag', async () => {
+  const [served, own] = [scratch(), scratch()]
+  const serving = (options: object): string =>
+    `(await import('varve/server')).serve(${q({ path: join(served, 'data'), ...options })}).then((server) => server.close())`
+  const bucket = {
+    endpoint: 'http://localhost:1',
+    region: 'us-east-1',
+    credentials: { accessKeyId: 'a', secretAccessKey: 'b' }
+  }
+  const calls = [
+    serving({ port: 0 }),
+    serving({ socket: join(served, 'socket') }),
+    serving({ config: { http: { port: 0 } } }),
+    `(await import('varve/client')).Client.connect({ host: 'localhost', port: 1 })`,
+    `varve.open(${q(join(own, 'shared'))}, { shared: true })`,
+    using(`varve.open(${q(join(own, 'data'))})`, `db.backup('s3://bucket/backups', ${q(bucket)})`)
+  ]
+  const flags = ['--allow-addons', ...both(served), ...both(own)]
+  expect(await outcomes(flags, calls)).toEqual(calls.map(() => expect.stringMatching(/with --allow-net\.$/)))
+  expect(readdirSync(served)).toEqual([])
+  const inMemory = using(
+    `(await import('varve/server')).serve({ path: ${q(served)} })`,
+    `db.client().then((client) => client.increment('n'))`
+  )
+  expect(await outcomes(flags, [inMemory])).toEqual(['1'])
+})
+
+test('an audit of the permissions refuses nothing', async () => {
+  const call = using(
+    `(await import('varve/server')).serve({ path: ${q(scratch())}, port: 0 })`,
+    `db.client().then((client) => client.increment('n'))`
+  )
+  expect(await outcomes(['--allow-addons'], [call], {}, '--permission-audit')).toEqual(['1'])
 })

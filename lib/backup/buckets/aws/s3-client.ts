@@ -5,6 +5,7 @@ import native from '#native'
 import { checkSignal, unlessAborted } from '../../../base/abort.ts'
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import { sleep } from '../../../base/clock.ts'
+import { networkFault } from '../../../base/permissions.ts'
 import { keepAliveTimers, timers } from '../../../base/timers.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import { outcome as outcomeOfJob } from '../../../disk/jobs.ts'
@@ -178,6 +179,8 @@ export class S3Client {
     signal: AbortSignal,
     isRepeated: boolean
   ): Promise<Outcome<Result>> {
+    const fault = networkFault(`requests to s3://${this.#bucket}`)
+    if (fault !== undefined) return { kind: 'lasting', error: bucketError(fault) }
     const { method, key, query, body = [], timeoutMs = this.#timeoutMs } = request
     this.#address ??= addressOf(this.#bucket, this.#options, await readSettings(this.#disk, this.#options))
     const address = this.#address
