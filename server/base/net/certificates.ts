@@ -74,6 +74,8 @@ function checked(paths: CertificatePaths, contents: Contents): SecureContextOpti
       throw new Error('key type mismatch')
   } catch (error) {
     const reason = messageOf(error)
+    if (reason.includes('key too small'))
+      throw new Error(`${paths.cert} or its CA has an RSA key of less than 2 048 bits. Make new ones with varve certs.`)
     throw new Error(`${paths.cert} and ${paths.key} are no certificate and its private key, both as PEM (${reason}).`)
   }
   return options

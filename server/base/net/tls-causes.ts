@@ -13,7 +13,8 @@ const certificateCauses: Readonly<Record<string, string>> = {
   INVALID_PURPOSE: 'is not issued for this purpose: a member needs the extended key usages serverAuth and clientAuth',
   // Node.js has no code for the newer checks of OpenSSL.
   UNSPECIFIED:
-    'is invalid, for example by explicit curve parameters as LibreSSL writes them: make a new one with varve certs'
+    'or its CA is invalid, for example by an RSA key of less than 2 048 bits, or by explicit curve parameters as ' +
+    'LibreSSL writes them: make a new one with varve certs'
 }
 
 /** Completes "The certificate …" for the code of a failed verification. `caSetting` is where trusted CAs are named. */
@@ -28,5 +29,6 @@ export function handshakeCause(error: Error): string {
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_PACKET_LENGTH_TOO_LONG') {
     return 'the other side does not use TLS'
   }
+  if (reason?.endsWith('key too small')) return 'a certificate or its CA has an RSA key of less than 2 048 bits'
   return (reason ?? error.message).trim().replace(/\.$/, '')
 }

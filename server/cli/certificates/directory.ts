@@ -137,6 +137,8 @@ function readAuthority(file: string, keyFile: string): Authority {
   const certificate = readCertificates(file).find((one) => one.ca && one.checkPrivateKey(key))
   if (certificate === undefined)
     throw refusal(`${keyFile} is not the key of a CA in ${file}. Put the matching files there.`)
+  if ((key.asymmetricKeyDetails?.modulusLength ?? 2_048) < 2_048)
+    throw refusal(`${keyFile} has less than 2 048 bits, which Node.js rejects. Make a new CA in another directory.`)
   if (Date.parse(certificate.validTo) <= Date.now()) {
     throw refusal(`The CA in ${file} expired on ${certificate.validTo}. Make a new one in another directory.`)
   }

@@ -226,6 +226,20 @@ describe.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the c
     expect(await takes({ cert: fileWith(leaf.cert, intermediate.cert) })).toBe(true)
   })
 
+  test('a key that is too short for OpenSSL is named as the cause', async () => {
+    const weak = signed(root, 'basicConstraints=critical,CA:TRUE', 'rsa:1024')
+    const leaf = signed(weak, names)
+    const { files, takes } = await opened(install(good))
+    for (const paths of [
+      weak,
+      { ...leaf, cert: fileWith(leaf.cert, weak.cert) },
+      { ...leaf, ca: fileWith(good.ca, weak.cert) }
+    ]) {
+      expect(await takes(paths)).toBe(false)
+      expect(files.fault).toContain('2 048 bits')
+    }
+  })
+
   test('a certificate only for servers is refused', async () => {
     const { files, takes } = await opened(install(good))
     expect(await takes(signed(root, `${names}\nextendedKeyUsage=serverAuth`))).toBe(false)

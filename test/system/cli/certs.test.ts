@@ -101,6 +101,11 @@ describe.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the c
     expect(String(openssl('verify -CAfile ca.pem cert.pem'))).toContain('OK')
   })
 
+  test('a CA with a key that Node.js rejects does not sign', async () => {
+    makeCa('rsa:1024')
+    expect(await certs('localhost')).toMatchObject({ code: 2, stderr: expect.stringContaining('2 048 bits') })
+  })
+
   test('explicit curve parameters are refused in every file, with the remedy', async () => {
     await run(['certs', at('good'), 'localhost'])
     makeCa(curve('explicit'))

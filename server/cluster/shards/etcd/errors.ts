@@ -41,7 +41,8 @@ function connectionCause(error: NodeJS.ErrnoException, isTls: boolean): string {
   if (code === 'CERT_HAS_EXPIRED') return 'has an expired certificate or CA. Renew it'
   if (/alert.*(certificate|unknown ca)/.test(message))
     return 'needs a client certificate from its own CA. Check shards.etcd_cert and shards.etcd_key'
-  if (/CERT|SIGNATURE/.test(code)) return `has a certificate that ${certificateCause(code, 'shards.etcd_ca')}`
+  if (/CERT|SIGNATURE|^UNSPECIFIED$/.test(code))
+    return `has a certificate that ${certificateCause(code, 'shards.etcd_ca')}`
   if (!/^(ECONNRESET|EPIPE|EPROTO|ERR_SSL|HPE_)/.test(code))
     return `cannot be reached (${code || message}). Start it, or correct shards.etcd_endpoints`
   const advice = isTls ? 'uses TLS, and accepts shards.etcd_cert' : 'does not need https://'
