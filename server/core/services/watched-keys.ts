@@ -2,7 +2,7 @@
 // if its slot has another epoch, or if the store has touched its watch (store/watches.ts).
 
 import { clientHeapBytesMax } from '../../base/protocol/long-arguments.ts'
-import { heldBytesMin, requestSetting } from '../../base/protocol/request.ts'
+import { heldBytesMin, ownCopy, requestSetting } from '../../base/protocol/request.ts'
 import type { Ownership } from '../../base/topology/shards/ownership.ts'
 import { readEntries } from '../store/reading.ts'
 import { type Entry, type Key, type Reads, StoreError } from '../store/store.ts'
@@ -38,7 +38,7 @@ interface Watcher {
 
 /** What each key counts toward `heldBytesMin`, and the further memory of its objects. */
 const overheadBytes = 128
-const objectBytes = 384
+const objectBytes = 480
 
 export class WatchedKeys {
   /** By database and latin1 text. */
@@ -72,7 +72,7 @@ export class WatchedKeys {
       if (isLarge && !watcher.mayKeep(bytes - this.#bytes + objectBytes * added.size))
         throw new StoreError('TOO_LARGE', `Too many keys are watched; raise ${requestSetting}.`)
       // The key may be a view into a large chunk, which the copy does not keep in memory.
-      added.set(text, Buffer.from(key))
+      added.set(text, ownCopy(key))
     }
     const read = () => readWatching([...added.values()], database, reads, watches)
     let watched: Watched[]

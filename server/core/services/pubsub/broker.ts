@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers'
 import { unsliced, type WorkCounter } from '../../../../lib/internal/base.ts'
 import { globMatchesWithin, type MatchBudget, stepsPerUnit } from '../../../base/protocol/glob.ts'
 import { integerReply, missing, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
-import { ownCopies } from '../../../base/protocol/request.ts'
+import { ownCopies, ownCopy } from '../../../base/protocol/request.ts'
 import type { Access } from '../../auth/access.ts'
 
 export interface Subscriber {
@@ -86,7 +86,7 @@ export class Broker {
   /** Adds a subscription and returns how many the subscriber has. Repeating one has no effect. */
   subscribe(subscriber: Subscriber, kind: SubscriptionKind, bytes: Buffer): number {
     // The copy lives as long as the subscription and does not keep the received chunk in memory.
-    const own = Buffer.from(bytes)
+    const own = ownCopy(bytes)
     const name = latin1Name(own)
     if (!subscriber[kind].has(name)) {
       this.#bytes.set(subscriber, this.bytesOf(subscriber) + memoryOf(name))

@@ -148,6 +148,13 @@ describe('patterns that take long to match', () => {
   })
 })
 
+test('a subscription keeps no memory but that of its name', () => {
+  const channels = new Map<string, Buffer>()
+  const subscriber = { channels, patterns: new Map(), subscriptionCount: 0 } as Subscriber
+  new Broker().subscribe(subscriber, 'channels', Buffer.from('news'))
+  expect(channels.get('news')?.buffer.byteLength).toBe(4)
+})
+
 test('random subscriptions and messages are delivered as a simple model predicts', () => {
   const random = randomOf(seedOf('messages'))
   const broker = new Broker()

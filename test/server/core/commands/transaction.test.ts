@@ -1,6 +1,6 @@
 // Tests MULTI and EXEC over network connections with a real database: all writes are one batch, or there are none.
 
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { Server } from '../../../../server/start/server.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -19,6 +19,13 @@ beforeAll(async () => {
 afterAll(async () => {
   await server.stop()
   await store.close()
+})
+
+test('a watch keeps no memory but that of its key', async () => {
+  const peer = await peerAt(server.address)
+  using begin = vi.spyOn(store.watches, 'begin')
+  await peer.ask([requestOf('WATCH', 'key'), requestOf('UNWATCH')], 2)
+  expect(begin.mock.calls.map(([, key]) => key.buffer.byteLength)).toEqual([3])
 })
 
 test('a transaction is one record of the log', async () => {
