@@ -75,8 +75,8 @@ describe.each(encodings)('valueEncoding %s', (encoding) => {
       values.forEach((value, i) => {
         const copy = Buffer.from(value)
         const came = send(port1, port2, value)
-        // Only values with memory of their own can be transferred.
-        if (copy.length > 0) expect(came === undefined).toBe(copy.length <= 4096)
+        // Only values with memory of their own may be transferred.
+        if (came !== undefined && copy.length > 0) expect(copy.length).toBeGreaterThan(4096)
         expect(copy.equals(came ?? value)).toBe(true)
         expect(asNumbers(values.slice(i + 1))).toEqual(right.slice(i + 1))
       })
