@@ -13,7 +13,10 @@ const message = `varve needs Node.js ${major} or later, and this is ${old.node}.
 /** Runs Node.js with other `process.versions`. */
 function runAs(versions: object, args: readonly string[]): ReturnType<typeof runNode> {
   const preload = join(scratch(), 'versions.cjs')
-  writeFileSync(preload, `Object.defineProperty(process, 'versions', { value: { ...process.versions, ...${JSON.stringify(versions)} } })`)
+  writeFileSync(
+    preload,
+    `Object.defineProperty(process, 'versions', { value: { ...process.versions, ...${JSON.stringify(versions)} } })`
+  )
   return runNode(['--require', preload, ...args], { cwd: root })
 }
 
@@ -30,6 +33,9 @@ test('the command line prints only the message, and creates nothing', async () =
   expect(readdirSync(directory)).toEqual([])
 })
 
-test.each([{ node: `${major}.0.0` }, { ...old, bun: '1' }, { ...old, deno: '2' }])('%o loads varve', async (versions) => {
-  expect((await runAs(versions, ['-p', `typeof require('varve').open`])).stdout).toBe('function\n')
-})
+test.each([{ node: `${major}.0.0` }, { ...old, bun: '1' }, { ...old, deno: '2' }])(
+  '%o loads varve',
+  async (versions) => {
+    expect((await runAs(versions, ['-p', `typeof require('varve').open`])).stdout).toBe('function\n')
+  }
+)

@@ -49,7 +49,8 @@ export const bans: readonly Ban[] = [
   },
   {
     what: 'a socket outside the server',
-    pattern: /['"](node:)?(net|tls|http|https|dgram)['"]/g,
+    // 'net' is also the name of a permission.
+    pattern: /(?<!permission\?\.has\()['"](node:)?(net|tls|http|https|dgram)['"]/g,
     files: /^lib\//,
     except: new RegExp(`${localSocket.source}|^lib/(backup/buckets/aws/http|names/dialling)\\.ts$`),
     instead: 'server/',
