@@ -1,4 +1,5 @@
 // The commands of scripts/deploy.sh. Terraform creates the cluster; the AWS CLI connects to its nodes through SSM.
+import './support/node-version.mjs'
 import { parseArgs } from 'node:util'
 import { backups, restore } from './deploy/backups.mjs'
 import { Commands, DeployError } from './deploy/commands.mjs'

@@ -3,6 +3,7 @@
 //   npm run docs -- --serve        also shows the site on this machine, until Ctrl-C
 //   npm run docs -- --port=8080    the port for --serve; the default is 4173, and 0 takes a free one
 //   npm run docs -- --base=/varve  for a site that is published below that path
+import './support/node-version.mjs'
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { parseArgs } from 'node:util'

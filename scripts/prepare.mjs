@@ -1,6 +1,7 @@
 // Runs as npm's `prepare` and `prepack` scripts. Builds the files that the package needs, but git does not contain, so
 // that `npm pack` and `npm install <git URL>` work: dist/, and the addon for this platform in prebuilds/, unless `npm
 // run prebuilds` has already built one for releases.
+import './support/node-version.mjs'
 import { copyFileSync, existsSync, mkdirSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { helpIfAsked } from './support/help.mjs'

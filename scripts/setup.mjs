@@ -10,6 +10,7 @@
 //   addon      compiles the C++
 //   modules    bundles the TypeScript into dist/, and adds Lua in WebAssembly
 //   types      writes the declarations to dist/
+import './support/node-version.mjs'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

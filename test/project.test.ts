@@ -2,11 +2,10 @@
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { scratch } from './support/directory.ts'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
+const root = join(import.meta.dirname, '..')
 const work = scratch()
 
 function node(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
@@ -18,6 +17,15 @@ test('setup refuses a step that there is not', () => {
   const { status, stderr } = node(['scripts/setup.mjs', 'adon'])
   expect(status).toBe(2)
   expect(stderr).toContain('there is no step "adon"; the steps are tools, packages, vendor, addon, modules, types')
+})
+
+test.each(['setup', 'prepare', 'deploy', 'docs'])('%s.mjs ends at once on an older Node.js', (name) => {
+  const older = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '25.9.0' })`
+  expect(node(['--import', older, `scripts/${name}.mjs`, '--help'])).toMatchObject({
+    status: 1,
+    stdout: '',
+    stderr: expect.stringMatching(/^varve needs Node\.js 26 or later, but .* is Node\.js 25\.9\.0\. .*\n$/)
+  })
 })
 
 test('npm run test:conformance fails where there are no files', () => {
