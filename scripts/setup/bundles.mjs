@@ -52,7 +52,7 @@ async function generate(input, sources, format, plugin = {}) {
     cwd: root,
     platform: 'node',
     tsconfig: inRoot('tsconfig.json'),
-    transform: { target: 'node20.19', define: format === 'cjs' ? { 'import.meta.url': '__filename' } : {} },
+    transform: { target: 'node26', define: format === 'cjs' ? { 'import.meta.url': '__filename' } : {} },
     plugins: [{ name: 'modules', resolveId, load }, plugin],
     // Each warning fails the build, and this one only says that the machine is slow.
     checks: { bundlerTimings: false },

@@ -9,8 +9,8 @@ export const prebuilds = {
   'linux-x64-musl': linux('x64', 'musl', 'x86_64-linux-musl'),
   'linux-arm64-glibc': linux('arm64', 'glibc', 'aarch64-linux-gnu.2.28'),
   'linux-arm64-musl': linux('arm64', 'musl', 'aarch64-linux-musl'),
-  'darwin-x64': darwin('x64', 'x86_64-macos.11.0'),
-  'darwin-arm64': darwin('arm64', 'aarch64-macos.11.0'),
+  'darwin-x64': darwin('x64', 'x86_64-macos.13.5'),
+  'darwin-arm64': darwin('arm64', 'aarch64-macos.13.5'),
   'win32-x64': { os: 'win', arch: 'x64', path: 'prebuilds/win32-x64/varve.node' },
   'win32-arm64': { os: 'win', arch: 'arm64', triple: 'aarch64-windows-gnu', path: 'prebuilds/win32-arm64/varve.node' }
 }

@@ -52,7 +52,7 @@ export class Program implements Disposable {
       input: resolve(root, test.file),
       platform: 'node',
       tsconfig: join(root, 'tsconfig.json'),
-      transform: { target: 'node20.19' },
+      transform: { target: 'node26' },
       treeshake: false,
       // This matches all but paths and the helpers of the compiler. A function would be called for every import.
       external: /^(?![./\0]|\w:|@oxc-project\/)/,
