@@ -23,7 +23,7 @@ jobs:
         group: [quick, system, native]
     # Debian 12, as scripts/debian-packages.txt means it; privileged for mounts, strace and the sanitizers.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@v5
@@ -31,35 +31,13 @@ jobs:
           # The tests build the last release from its commit.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # The checks install Node.js, servers and other programs with micromamba.
+      # The checks install servers and other programs with micromamba.
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: bash .ci/run ${{ matrix.group }}
       - if: matrix.group == 'native'
         run: npm run test:native
-
-  newer-node:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        node: ['22', '24', '26']
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
-      - uses: actions/setup-node@v5
-        with:
-          node-version: ${{ matrix.node }}
-      - uses: mamba-org/setup-micromamba@v3
-        with:
-          init-shell: none
-      # What is not installed here is skipped by name; the job above may not skip.
-      - run: CI=false npm test
-      - run: CI=false npm run test:unit
-      - run: CI=false npm run test:system
 
   other-systems:
     runs-on: ${{ matrix.runner }}
@@ -72,7 +50,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: '24'
+          node-version-file: .nvmrc
       # Tests of what only Linux has are skipped by name.
       - run: CI=false npm test && CI=false npm run test:unit
         shell: bash
@@ -88,6 +66,6 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: '24'
+          node-version-file: .nvmrc
       - run: node scripts/setup.mjs packages
       - run: node scripts/check-docker.mjs

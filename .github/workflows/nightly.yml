@@ -16,6 +16,9 @@ jobs:
       names: ${{ steps.list.outputs.names }}
     steps:
       - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version-file: .nvmrc
       - id: list
         run: echo "names=$(node scripts/long.mjs --list --json)" >>"$GITHUB_OUTPUT"
 
@@ -29,7 +32,7 @@ jobs:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
     # Privileged for mounts, strace and the sanitizers.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@v5
@@ -40,9 +43,9 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: >
           apt-get update -qq && sed 's/#.*//' scripts/debian-packages.txt | xargs apt-get install -y -qq --no-install-recommends
-          qemu-user-static libstdc++6-arm64-cross musl g++-mingw-w64-x86-64-posix wine64 valgrind
+          qemu-user-static libstdc++6-arm64-cross libatomic1-arm64-cross musl g++-mingw-w64-x86-64-posix wine64 valgrind
           systemd-container debootstrap
-      # The checks install Node.js, servers and other programs with micromamba.
+      # The checks install servers and other programs with micromamba.
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none

@@ -12,7 +12,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     # The system whose compiler scripts/prebuilds.mjs is tested with.
-    container: node:20-bookworm
+    container: node:26-bookworm
     steps:
       - uses: actions/checkout@v5
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends g++-mingw-w64-x86-64-posix
@@ -36,20 +36,19 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: ['20', '24']
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel, windows-2025, windows-11-arm]
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version-file: .nvmrc
       - uses: actions/download-artifact@v7
         with:
           name: package
       - run: npm ci --ignore-scripts
       - run: node scripts/platforms.mjs --tarball=varve.tgz here
 
-  # Alpine Linux has musl. RHEL 8 has glibc 2.28, the oldest supported version.
+  # Alpine Linux has musl. AlmaLinux 8 has glibc 2.28, the oldest supported version, and gets the Node.js of the runner.
   try-in-container:
     needs: build
     runs-on: ${{ matrix.runner }}
@@ -58,16 +57,20 @@ jobs:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
-        image: ['node:24-alpine', 'registry.access.redhat.com/ubi8/nodejs-20']
+        system:
+          - { image: 'node:26-alpine', setup: 'true' }
+          - { image: 'almalinux:8', setup: 'dnf install --assumeyes libatomic && PATH=/opt/node/bin:$PATH' }
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: '24'
+          node-version-file: .nvmrc
       - uses: actions/download-artifact@v7
         with:
           name: package
       - run: npm ci --ignore-scripts
       - run: >
-          docker run --rm --user root --volume "$PWD":/varve --workdir /varve ${{ matrix.image }}
-          node scripts/platforms.mjs --tarball=varve.tgz here
+          docker run --rm --volume "$PWD":/varve --volume "$(node -p 'path.join(process.execPath, "../..")')":/opt/node:ro
+          --workdir /varve ${{ matrix.system.image }} sh -c "$COMMAND"
+        env:
+          COMMAND: ${{ matrix.system.setup }} && node scripts/platforms.mjs --tarball=varve.tgz here

@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 120
     # Privileged for mounts, strace and a Docker engine of its own, whose published ports are those of the job.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --volume /var/lib/docker
     steps:
       - uses: actions/checkout@v5
@@ -57,8 +57,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v6
         with:
-          # Trusted publishing needs npm 11.5.1 or later.
-          node-version: '24'
+          node-version-file: .nvmrc
           registry-url: https://registry.npmjs.org
           package-manager-cache: false
       - uses: actions/download-artifact@v7
