@@ -4,7 +4,7 @@
 #   docker build -t varve .    compiles this clone in a container
 #
 #   docker run -p 127.0.0.1:9000:9000 -v varve:/var/lib/varve -e VARVE_AUTH_PASSWORD=secret varve
-FROM node:24.22.1-bookworm-slim@sha256:55fb5f5a527ea2c5c4a95f963e48ef90aa38c7b346054fdc8ee9957a2b55d205 AS build
+FROM node:26.15.1-bookworm-slim AS build
 WORKDIR /varve
 COPY . .
 RUN if [ ! -d dist ]; then \
@@ -26,7 +26,7 @@ RUN npm ci --omit=dev --omit=peer --ignore-scripts --no-audit --no-fund --loglev
   && install -D deploy/docker/varve /image/usr/local/bin/varve \
   && node -e "require('/image/opt/varve/native/index.cjs').about"
 
-FROM node:24.22.1-bookworm-slim@sha256:55fb5f5a527ea2c5c4a95f963e48ef90aa38c7b346054fdc8ee9957a2b55d205
+FROM node:26.15.1-bookworm-slim
 ENV NODE_ENV=production
 COPY --from=build /image /
 # The user "node": its number owns the volumes.

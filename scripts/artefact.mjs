@@ -4,6 +4,7 @@
 //   node scripts/artefact.mjs --arch=x64 --out=varve.tar.gz
 //   node scripts/artefact.mjs --package=varve-0.1.0.tgz    from a released package instead of this clone
 //   node scripts/artefact.mjs --addon=varve.node           with this addon instead of the prebuild
+//   node scripts/artefact.mjs --allow-older-node           only for tests: accepts an older Node.js from conda-forge
 //
 // Of the addons it builds only that of the nodes. With --package it needs no compiler.
 //
@@ -102,8 +103,8 @@ async function addPackage(options, stage, work) {
   copyFileSync(options.addon, target)
 }
 
-function addNode({ arch }, stage) {
-  const { directory, isFromMakers } = unpack(`node-linux-${arch}`)
+function addNode({ arch, 'allow-older-node': allowsOlder }, stage) {
+  const { directory, isFromMakers } = unpack(`node-linux-${arch}`, { allowsOlder })
   mkdirSync(join(stage, 'bin'))
   copyFileSync(join(directory, 'bin', 'node'), join(stage, 'bin', 'node'))
   chmodSync(join(stage, 'bin', 'node'), 0o755)
@@ -158,6 +159,7 @@ try {
       arch: { type: 'string', default: 'arm64' },
       package: { type: 'string' },
       addon: { type: 'string' },
+      'allow-older-node': { type: 'boolean' },
       out: { type: 'string' }
     }
   })

@@ -54,7 +54,7 @@ function makeArtefact() {
   if (options.artefact !== undefined) return options.artefact
   const path = join(work, 'varve.tar.gz')
   const args = [`--arch=${process.arch}`, `--addon=${inRoot('build', 'Release', 'varve.node')}`, `--out=${path}`]
-  if (run(process.execPath, [inRoot('scripts', 'artefact.mjs'), ...args]) !== 0)
+  if (run(process.execPath, [inRoot('scripts', 'artefact.mjs'), '--allow-older-node', ...args]) !== 0)
     throw new DrillError('there is no artefact')
   return path
 }

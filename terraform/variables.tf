@@ -75,7 +75,7 @@ variable "trial" {
 }
 
 variable "ami_id" {
-  description = "Machine image of the nodes. It needs systemd, cloud-init, xfsprogs, the AWS CLI and the SSM agent 3.3.40 or later. If it is null: the newest Amazon Linux 2023."
+  description = "Machine image of the nodes. It needs systemd, cloud-init, glibc 2.28 or later, libatomic or a dnf that can install it, xfsprogs, the AWS CLI and the SSM agent 3.3.40 or later. If it is null: the newest Amazon Linux 2023."
   type        = string
   default     = null
 

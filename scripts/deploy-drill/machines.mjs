@@ -14,7 +14,7 @@ export function sh(command, ...args) {
   return printed.trim()
 }
 
-const packages = 'systemd,systemd-sysv,dbus,curl,ca-certificates,xfsprogs,libstdc++6'
+const packages = 'systemd,systemd-sysv,dbus,curl,ca-certificates,xfsprogs,libstdc++6,libatomic1'
 
 const unit = `[Unit]
 Description=First boot

@@ -11,7 +11,7 @@ import { root } from '../../support/varve.ts'
 
 const script = join(root, 'scripts', 'support', 'downloads.mjs')
 
-test.runIf(skipUnless(...needsShell))('the makers come first, and a wrong hash ends the download', () => {
+test.runIf(skipUnless(...needsShell))('the makers come first, and a wrong hash or an older version is refused', () => {
   using directory = temporaryDirectory()
   const at = (...names: string[]) => join(directory.path, ...names)
   const archive = (name: string) => {
@@ -37,8 +37,9 @@ echo "$6 $7 $8 $9" >"$5/package.json"
 `
   writeFileSync(at('bin', 'micromamba'), micromamba, { mode: 0o755 })
   const env = { ...process.env, PATH: at('bin') + delimiter + process.env['PATH'], VARVE_CHECK_CACHE: at('conda') }
-  const unpack = (cache: string, ofMakers: object, only = '') => {
-    const options = JSON.stringify({ sources: { makers: ofMakers, 'conda-forge': conda }, cache: at(cache), only })
+  const unpack = (cache: string, ofMakers: object, only = '', more = {}) => {
+    const sources = { makers: ofMakers, 'conda-forge': conda }
+    const options = JSON.stringify({ sources, cache: at(cache), only, ...more })
     const code = `import { unpack } from ${JSON.stringify(script)}; console.log(unpack('tool', ${options}).directory)`
     const { status, stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', code], {
       encoding: 'utf8',
@@ -57,12 +58,17 @@ echo "$6 $7 $8 $9" >"$5/package.json"
   expect(unpack('b', absent, 'makers')).toMatch(/^failed: .*tool cannot be downloaded/s)
   expect(unpack('c', { ...makers, from: archive('other').from })).toMatch(/^failed: .*has the SHA-256 \w{64}/s)
   expect(readdirSync(at('c'))).toEqual([])
+  conda.pinnedVersion = '1.10.0'
+  expect(unpack('b', absent)).toMatch(/^failed: .*conda-forge has tool 1\.2\.3, which is older than 1\.10\.0/s)
+  expect(unpack('b', absent, '', { allowsOlder: true })).toMatch(ofConda)
 })
 
-test('the image has the major version of Node.js of the nodes on EC2, and is pinned by its digest', () => {
-  const [, version] = /nodeVersion = '(\d+)\./.exec(readFileSync(script, 'utf8')) ?? []
-  const pinned = expect.stringMatching(new RegExp(`^FROM node:${version}\\.\\S+@sha256:[0-9a-f]{64}$`))
-  expect(readFileSync(join(root, 'Dockerfile'), 'utf8').match(/^FROM \S+/gm)).toEqual([pinned, pinned])
+test('the image is pinned to the Node.js of the nodes on EC2, or to a later one of its major version', () => {
+  const [, version = '', major] = /nodeVersion = '((\d+)\..*)'/.exec(readFileSync(script, 'utf8')) ?? []
+  const [build = '', ...others] = readFileSync(join(root, 'Dockerfile'), 'utf8').match(/(?<=^FROM )\S+/gm) ?? []
+  expect(others).toEqual([build])
+  const [, ofImage = ''] = new RegExp(`^node:(${major}\\.\\d+\\.\\d+)-`).exec(build) ?? []
+  expect(ofImage.localeCompare(version, 'en', { numeric: true }), build).toBeGreaterThanOrEqual(0)
 })
 
 test('no dependency is only a peer of another, because the image and the nodes install without peers', () => {
