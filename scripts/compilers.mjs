@@ -1,6 +1,5 @@
-// Installs the compilers for test/system/project/published-types.test.ts into .setup/compilers: versions of TypeScript and of the
-// types of Node.js, from the oldest that varve supports to the newest. They take about 150 MB, and are installed only
-// once.
+// Installs the compilers for test/system/project/published-types.test.ts into .setup/compilers: versions of TypeScript, from
+// the oldest that can read the types of Node.js to the newest. They are installed only once.
 //
 //   node scripts/compilers.mjs
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -11,13 +10,9 @@ import { run, scratch } from './support/project.mjs'
 helpIfAsked(import.meta.url)
 
 const dependencies = {
-  'typescript-5.4': 'npm:typescript@5.4.5',
+  'typescript-5.6': 'npm:typescript@5.6.3',
   'typescript-6.0': 'npm:typescript@6.0.3',
-  'typescript-7.1': 'npm:typescript@7.1.2',
-  'node-20': 'npm:@types/node@20.19.43',
-  'node-22': 'npm:@types/node@22.20.8',
-  'node-24': 'npm:@types/node@24.19.5',
-  'node-26': 'npm:@types/node@26.6.12'
+  'typescript-7.1': 'npm:typescript@7.1.2'
 }
 
 const directory = join(scratch, 'compilers')

@@ -14,8 +14,8 @@ const modules = join(root, 'node_modules')
 const compilers = join(root, '.setup', 'compilers', 'node_modules')
 const work = scratch()
 
-/** A program's directory with varve installed; `nodeTypes`: where its @types/node is, undefined for none. */
-function project(name: string, nodeTypes: string | undefined): string {
+/** A program's directory with varve installed. */
+function project(name: string, { hasNodeTypes = true } = {}): string {
   const directory = join(work, name)
   const installed = join(directory, 'node_modules')
   mkdirSync(join(installed, '@types'), { recursive: true })
@@ -24,8 +24,8 @@ function project(name: string, nodeTypes: string | undefined): string {
     recursive: true,
     filter: (path) => !/\.(c?js|bytecode)$/.test(path)
   })
-  if (nodeTypes !== undefined) {
-    symlinkSync(nodeTypes, join(installed, '@types', 'node'), 'junction')
+  if (hasNodeTypes) {
+    symlinkSync(join(modules, '@types', 'node'), join(installed, '@types', 'node'), 'junction')
     symlinkSync(join(modules, 'undici-types'), join(installed, 'undici-types'), 'junction')
   }
   writeFileSync(join(directory, 'package.json'), '{ "type": "module" }')
@@ -55,8 +55,8 @@ function compile(directory: string, compiler: string, options: string, files: re
   return `${stdout}${stderr}`
 }
 
-function compileAll(name: string, compiler: string, nodeTypes: string, options: string): string {
-  const directory = project(name, nodeTypes)
+function compileAll(name: string, compiler: string, options: string): string {
+  const directory = project(name)
   for (const library of ['ioredis', 'bullmq', '@upstash'])
     symlinkSync(join(modules, library), join(directory, 'node_modules', library), 'junction')
   const programs = documented()
@@ -72,12 +72,12 @@ describe('programs compile', () => {
   const nodenext = '--module nodenext --types node'
   test('with the TypeScript of this project', () => {
     const options = `${nodenext} --declaration`
-    expect(compileAll('here', join(modules, 'typescript'), join(modules, '@types', 'node'), options)).toBe('')
+    expect(compileAll('here', join(modules, 'typescript'), options)).toBe('')
   })
 
   // The declarations of unstorage import the packages of all of its drivers, so libraries cannot be checked here.
   test('with the adapters and their peers', () => {
-    const directory = project('adapters', join(modules, '@types', 'node'))
+    const directory = project('adapters')
     for (const peer of ['abstract-level', 'keyv', 'unstorage'])
       symlinkSync(join(modules, peer), join(directory, 'node_modules', peer), 'junction')
     writeFileSync(join(directory, 'program.ts'), blocksOf(adapters, 'js').join(''))
@@ -85,24 +85,24 @@ describe('programs compile', () => {
   })
 
   const versions = [
-    ['typescript-5.4', 'node-20', '--module node16 --types node'],
-    ['typescript-5.4', 'node-24', '--module esnext --moduleResolution bundler --types node'],
-    ['typescript-6.0', 'node-22', nodenext],
+    ['typescript-5.6', '--module node16 --types node'],
+    ['typescript-5.6', '--module esnext --moduleResolution bundler --types node'],
+    ['typescript-6.0', nodenext],
     // Without `types`: these versions take in no @types of their own accord.
-    ['typescript-7.1', 'node-26', '--module nodenext'],
-    ['typescript-7.1', 'node-24', '--module esnext --moduleResolution bundler']
+    ['typescript-7.1', '--module nodenext'],
+    ['typescript-7.1', '--module esnext --moduleResolution bundler']
   ] as const
   test.each(campaign<readonly (typeof versions)[number][]>('TypeScript versions', { short: [], long: versions }))(
-    'with %s and %s, %s',
-    async (compiler, nodeTypes, options) => {
+    'with %s, %s',
+    async (compiler, options) => {
       expect(await runNode(['scripts/compilers.mjs'])).toMatchObject({ code: 0 })
-      const name = `${compiler}-${nodeTypes}`
-      expect(compileAll(name, join(compilers, compiler), join(compilers, nodeTypes), options)).toBe('')
+      const name = `${compiler}-${options.split(' ')[1]}`
+      expect(compileAll(name, join(compilers, compiler), options)).toBe('')
     }
   )
 
   test('where @types/node is missing, the compiler says so', () => {
-    const directory = project('without', undefined)
+    const directory = project('without', { hasNodeTypes: false })
     writeFileSync(join(directory, 'program.ts'), "import { open } from 'varve'\nawait open('./data')\n")
     const said = compile(directory, join(modules, 'typescript'), '--module nodenext', ['program.ts'])
     expect(said).toContain("Cannot find type definition file for 'node'")
@@ -112,7 +112,7 @@ describe('programs compile', () => {
 
 /** What an editor offers after `name.` in a program, for each of the names. */
 function offered(program: string, names: readonly string[]): ReadonlyMap<string, readonly string[]> {
-  const directory = project('editor', join(modules, '@types', 'node'))
+  const directory = project('editor')
   const file = join(directory, 'program.ts')
   const text = `${program}\n${names.map((name) => `${name}./**/;`).join('\n')}\n`
   writeFileSync(file, text)
