@@ -13,7 +13,7 @@ import { runChecks } from './support/checks.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import { CheckError, documentedLines, makeProject, packPackage, runIn } from './support/package.mjs'
 import { inRoot } from './support/project.mjs'
-import { fetchNode, fetchTools } from './support/tools.mjs'
+import { fetchTools } from './support/tools.mjs'
 
 helpIfAsked(import.meta.url)
 
@@ -29,9 +29,9 @@ const answered = '{"visits":1}\ntrue\n'
 const bundler = (packages, files, bundle, result) => ({
   packages,
   files: { [serverFile]: server, ...files },
-  check: (project, tool, node) => {
-    runIn(project, node, [tool(bundle[0]), ...bundle.slice(1)])
-    const printed = runIn(project, node, [result, join(project, 'data')])
+  check: (project, tool) => {
+    runIn(project, process.execPath, [tool(bundle[0]), ...bundle.slice(1)])
+    const printed = runIn(project, process.execPath, [result, join(project, 'data')])
     if (printed !== answered) throw new CheckError(`the bundle printed ${printed}`)
   }
 })
@@ -39,8 +39,8 @@ const bundler = (packages, files, bundle, result) => ({
 const runner = (packages, files, runs) => ({
   packages,
   files,
-  check: (project, tool, node) => {
-    for (const [file, ...args] of runs) runIn(project, node, [tool(file), ...args])
+  check: (project, tool) => {
+    for (const [file, ...args] of runs) runIn(project, process.execPath, [tool(file), ...args])
   }
 })
 
@@ -81,13 +81,13 @@ const tools = {
   'esbuild-copy': {
     packages: ['esbuild@0.28'],
     files: { 'app.cjs': standalone },
-    check: (project, tool, node) => {
+    check: (project, tool) => {
       const loader = readFileSync(inRoot('native', 'index.cjs'), 'utf8')
       const flags = /\(esbuild: (--format[^)]+)\)/.exec(loader)[1].split(' ')
       const bundling = ['app.cjs', '--bundle', '--platform=node', '--outfile=out/app.cjs', ...flags]
-      runIn(project, node, [tool('esbuild/bin/esbuild'), ...bundling])
+      runIn(project, process.execPath, [tool('esbuild/bin/esbuild'), ...bundling])
       rmSync(join(project, 'node_modules'), { recursive: true })
-      const printed = runIn(project, node, ['out/app.cjs'])
+      const printed = runIn(project, process.execPath, ['out/app.cjs'])
       if (printed !== '1\n') throw new CheckError(`the bundle printed ${printed}`)
     }
   },
@@ -117,9 +117,9 @@ const tools = {
       'app/visits/route.js': page,
       'ask.mjs': readFileSync(inRoot('scripts', 'support', 'ask-next.mjs'), 'utf8')
     },
-    check: (project, tool, node) => {
-      runIn(project, node, [tool('next/dist/bin/next'), 'build'])
-      const printed = runIn(project, node, ['ask.mjs', tool('next/dist/bin/next')])
+    check: (project, tool) => {
+      runIn(project, process.execPath, [tool('next/dist/bin/next'), 'build'])
+      const printed = runIn(project, process.execPath, ['ask.mjs', tool('next/dist/bin/next')])
       if (printed !== '{"visits":"1"}\n') throw new CheckError(`the route answered ${printed}`)
     }
   },
@@ -154,7 +154,7 @@ function tryTool(name, installed) {
       mkdirSync(dirname(join(project, path)), { recursive: true })
       writeFileSync(join(project, path), text)
     }
-    check(project, (file) => join(cache, 'node_modules', file), fetchNode(24))
+    check(project, (file) => join(cache, 'node_modules', file))
   } finally {
     rmSync(project, { recursive: true, force: true })
   }

@@ -1,13 +1,12 @@
 // Runs the commands of the README as they are printed there, in a new clone of the last commit, as a new user would.
 //
-//   node scripts/first-try.mjs                          with this Node.js and the compiler of the system
-//   node scripts/first-try.mjs --node=24                with that major version from conda-forge, or a path of `node`
+//   node scripts/first-try.mjs                          with the compiler of the system
 //   node scripts/first-try.mjs --compiler=conda-forge   with the newest GCC from there, or a path such as /usr/bin/clang++
 //   node scripts/first-try.mjs --keep=/tmp/try          keeps its files there; a second run, with the same compiler, reuses the build
 //   node scripts/first-try.mjs pack project             only the steps with one of these words in their title
 //
 // scripts/support/new-user.mjs says what that user has. The README's port, 9000, must be free. Exits with 77 if
-// Node.js or the compiler cannot be installed, or if nc is missing.
+// the compiler cannot be installed, or if nc is missing.
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -16,11 +15,11 @@ import { helpIfAsked } from './support/help.mjs'
 import { NewUser } from './support/new-user.mjs'
 import { CheckError, quickStartOutput, quickStarts, seconds } from './support/package.mjs'
 import { exitNotThere, inRoot } from './support/project.mjs'
-import { fetchGcc, fetchNode, Unreachable } from './support/tools.mjs'
+import { fetchGcc, Unreachable } from './support/tools.mjs'
 
 helpIfAsked(import.meta.url)
 const { values: options, positionals: words } = parseArgs({
-  options: { node: { type: 'string' }, compiler: { type: 'string' }, keep: { type: 'string' } },
+  options: { compiler: { type: 'string' }, keep: { type: 'string' } },
   allowPositionals: true
 })
 const readme = readFileSync(inRoot('README.md'), 'utf8')
@@ -87,11 +86,8 @@ const steps = {
 async function tryReadme(work) {
   const wanted = Object.keys(steps).filter((title) => words.length === 0 || words.some((word) => title.includes(word)))
   if (wanted.length === 0) throw new CheckError(`no step has that word; they are: ${Object.keys(steps).join(', ')}`)
-  const { node = process.execPath, compiler } = options
-  const user = await NewUser.create(work, {
-    node: /^\d+$/.test(node) ? fetchNode(Number(node)) : resolve(node),
-    compiler: compiler === 'conda-forge' ? fetchGcc() : compiler && resolve(compiler)
-  })
+  const { compiler } = options
+  const user = await NewUser.create(work, compiler === 'conda-forge' ? fetchGcc() : compiler && resolve(compiler))
   console.log(`first-try: ${await user.describe()}`)
   for (const title of wanted) {
     const startedMs = performance.now()

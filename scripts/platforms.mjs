@@ -9,14 +9,10 @@
 //
 // The tarball must contain the prebuilds of these platforms (npm run prebuilds). Exits with 77 if a runtime is missing,
 // or if it cannot be downloaded.
-//
-// VARVE_ARM64_ROOT replaces the download of Node.js for arm64. It names a directory into which Debian 13's package nodejs
-// for arm64 and its dependencies are unpacked with "dpkg-deb -x", and in which lib is a link to usr/lib.
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import ts from 'typescript'
 import { runChecks } from './support/checks.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import { CheckError, makeProject, packPackage, runIn, seconds } from './support/package.mjs'
@@ -34,7 +30,7 @@ const work = mkdtempSync(join(tmpdir(), 'varve-platforms-'))
 const pathOf = (name) => (name === 'here' ? prebuildPath() : prebuilds[name].path)
 
 /**
- * Installs the tarball into a project. Compiles the interpreter of test/scenarios so that it imports the installed
+ * Installs the tarball into a project. Copies the interpreter of test/scenarios so that it imports the installed
  * package.
  */
 function prepare() {
@@ -50,14 +46,10 @@ function prepare() {
   const language = inRoot('test', 'support', 'scenario')
   mkdirSync(join(project, 'scenario'))
   for (const file of readdirSync(language)) {
-    const { outputText } = ts.transpileModule(readFileSync(join(language, file), 'utf8'), {
-      compilerOptions: { target: ts.ScriptTarget.ES2023, module: ts.ModuleKind.ESNext, verbatimModuleSyntax: true }
-    })
-    const text = outputText
+    const text = readFileSync(join(language, file), 'utf8')
       .replaceAll("'#native'", "'../node_modules/varve/native/index.cjs'")
-      .replaceAll("'../../../lib/", "'../node_modules/varve/dist/lib/")
-      .replaceAll(/(?<=from '\..*)\.ts'/g, ".js'")
-    writeFileSync(join(project, 'scenario', file.replace('.ts', '.js')), text)
+      .replaceAll(/'(?:\.\.\/){3}lib\/(.*)\.ts'/g, "'../node_modules/varve/dist/lib/$1.js'")
+    writeFileSync(join(project, 'scenario', file), text)
   }
   for (const file of ['play.mjs', 'exchange.mjs']) cpSync(inRoot('scripts', 'platforms', file), join(project, file))
   cpSync(inRoot('test', 'runtimes', 'library.mjs'), join(project, 'library.mjs'))

@@ -151,11 +151,7 @@ export const longParts = {
     ]
   },
   'first-try': {
-    programs: [
-      'scripts/first-try.mjs --node=22',
-      'scripts/first-try.mjs --node=24',
-      'scripts/first-try.mjs --node=26 --compiler=conda-forge'
-    ]
+    programs: ['scripts/first-try.mjs', 'scripts/first-try.mjs --compiler=conda-forge']
   },
   scripts: { programs: ['scripts/check-scripts.mjs'] },
   deploy: { programs: ['scripts/check-deploy.mjs', 'scripts/deploy-drill.mjs'] },

@@ -10,18 +10,10 @@ import { runTool, scratch } from '../../scripts/support/project.mjs'
 import { fetchTools } from '../../scripts/support/tools.mjs'
 import { isTrial } from './trial.mjs'
 
-/** The platform as the names of prebuilt packages have it, such as `linux-x64-glibc`. */
-function platform() {
-  const { platform, arch, report } = process
-  if (platform !== 'linux') return `${platform}-${arch}`
-  return `linux-${arch}-${report.getReport().header.glibcVersionRuntime ? 'glibc' : 'musl'}`
-}
-
 /**
- * `addon` is the file that compiling the package makes. With `hasPlatformPackage` the addon is in an optional
- * dependency, which npm leaves out on Node.js 20 unless it is named.
+ * `addon` is the file that compiling the package makes.
  *
- * @type {Record<string, { version: string, folder: string, addon?: string, hasPlatformPackage?: boolean }>}
+ * @type {Record<string, { version: string, folder: string, addon?: string }>}
  */
 const packages = {
   // Its addon fits only one major version of Node.js.
@@ -31,7 +23,7 @@ const packages = {
     addon: 'build/Release/better_sqlite3.node'
   },
   'rocksdb-native': { version: '3.18.1', folder: 'rocksdb-native' },
-  '@harperfast/rocksdb-js': { version: '2.15.0', folder: 'rocksdb-js', hasPlatformPackage: true }
+  '@harperfast/rocksdb-js': { version: '2.15.0', folder: 'rocksdb-js' }
 }
 
 /**
@@ -61,12 +53,8 @@ function compile(name) {
  * @param {string} name
  */
 export function install(name) {
-  const { version, folder, hasPlatformPackage } = packages[name]
-  const names = hasPlatformPackage ? [name, `${name}-${platform()}`] : [name]
-  const directory = fetchTools(
-    folder,
-    names.map((one) => `${one}@${version}`)
-  )
+  const { version, folder } = packages[name]
+  const directory = fetchTools(folder, [`${name}@${version}`])
   if (!isInstalled(name)) compile(name)
   return directory
 }

@@ -4,8 +4,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import native from './node_modules/varve/native/index.cjs'
-import { play } from './scenario/text.js'
-import { World } from './scenario/world.js'
+import { play } from './scenario/text.ts'
+import { World } from './scenario/world.ts'
 
 // The lock file contains the process id, which would make the digests differ.
 Object.defineProperty(process, 'pid', { value: 1 })

@@ -29,15 +29,15 @@ const { uid, gid } = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : use
 const linesShownMax = 80
 
 /**
- * Copies an installation of Node.js to `target`, and returns the directory of its programs. A link would not do, because
+ * Copies this installation of Node.js to `target`, and returns the directory of its programs. A link would not do, because
  * Node.js resolves it. An installation whose npm is elsewhere, as Debian's and Homebrew's, is used where it is.
  *
- * @type {(node: string, target: string) => string}
+ * @type {(target: string) => string}
  */
-function copyNode(node, target) {
-  const prefix = resolve(realpathSync(node), '..', '..')
+function copyNode(target) {
+  const prefix = resolve(process.execPath, '..', '..')
   rmSync(target, { recursive: true, force: true })
-  if (!existsSync(join(prefix, 'lib/node_modules/npm'))) return dirname(node)
+  if (!existsSync(join(prefix, 'lib/node_modules/npm'))) return dirname(process.execPath)
   // A Node.js from conda-forge needs the shared libraries of its prefix.
   const parts = existsSync(join(prefix, 'conda-meta'))
     ? ['bin', 'include', 'lib']
@@ -72,14 +72,14 @@ export class NewUser {
    * Creates the user's files below `work`, or brings them to the last commit.
    *
    * @param {string} work
-   * @param {{ node: string, compiler?: string }} programs their paths
+   * @param {string} [compiler] its path
    */
-  static async create(work, { node, compiler }) {
+  static async create(work, compiler) {
     if (process.platform === 'win32') throw new Unreachable('the commands need a POSIX shell')
-    for (const path of [node, compiler]) if (path && !existsSync(path)) throw new CheckError(`${path} does not exist`)
+    if (compiler && !existsSync(compiler)) throw new CheckError(`${compiler} does not exist`)
     chmodSync(work, 0o755)
     const user = new NewUser(join(realpathSync(work), 'new user'))
-    user.#furnishHome(node, compiler)
+    user.#furnishHome(compiler)
     await user.run('command -v nc', user.#home).catch(() => {
       throw new Unreachable('the README uses nc, which is missing')
     })
@@ -87,8 +87,8 @@ export class NewUser {
     return user
   }
 
-  /** @type {(node: string, compiler?: string) => void} */
-  #furnishHome(node, compiler) {
+  /** @type {(compiler?: string) => void} */
+  #furnishHome(compiler) {
     const [programs, temporary] = ['my programs', 'my tmp'].map((name) => join(this.#home, name))
     rmSync(programs, { recursive: true, force: true })
     for (const directory of [this.#home, this.clone, this.project, programs, temporary]) {
@@ -102,7 +102,7 @@ export class NewUser {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => registryVariables.test(name))),
       HOME: this.#home,
       TMPDIR: temporary,
-      PATH: [programs, copyNode(node, join(this.#home, 'my node')), ...systemPath].join(delimiter),
+      PATH: [programs, copyNode(join(this.#home, 'my node')), ...systemPath].join(delimiter),
       CXX: compiler && basename(compiler),
       NO_COLOR: '1',
       npm_config_globalconfig: join(this.#home, 'no global npmrc')

@@ -30,10 +30,10 @@ export function makeProject(folder, manifest = {}) {
 }
 
 /** Fills a directory for PATH with Node.js and a shell. So there is no compiler, no Python and no git. */
-export function nodeOnly(folder, node = process.execPath) {
+export function nodeOnly(folder) {
   mkdirSync(folder, { recursive: true })
   for (const [name, target] of [
-    ['node', node],
+    ['node', process.execPath],
     ['sh', '/bin/sh']
   ]) {
     if (!existsSync(join(folder, name))) symlinkSync(target, join(folder, name))
@@ -79,11 +79,11 @@ export const quickStarts = {
   'require.cjs': `void (async () => {\n${program.replace(/import (.*) from ('.*')/, 'const $1 = require($2)')}})()\n`
 }
 
-/** Runs both quick starts in a project with the program `node`, and compares their output with the README. */
-export function playQuickStarts(project, node = process.execPath) {
+/** Runs both quick starts in a project, and compares their output with the README. */
+export function playQuickStarts(project) {
   for (const [name, text] of Object.entries(quickStarts)) {
     writeFileSync(join(project, name), text.replaceAll("'./data'", `'./data-${name}'`))
-    const printed = runIn(project, node, [name]).trimEnd()
+    const printed = runIn(project, process.execPath, [name]).trimEnd()
     if (printed !== quickStartOutput)
       throw new CheckError(`${name} printed\n${printed}\ninstead of\n${quickStartOutput}`)
   }

@@ -1,5 +1,5 @@
-// Installs packages that only some scripts need, and that are too large for `npm ci`: compilers, bundlers, and other
-// versions of Node.js and npm. Each is installed once: from npm below .setup/tools/, or from conda-forge in .cache/.
+// Installs packages that only some scripts need, and that are too large for `npm ci`: compilers, bundlers, package
+// managers, and Node.js for Windows. Each is installed once: from npm below .setup/tools/, or from conda-forge in .cache/.
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CondaEnvironment } from './conda.mjs'
@@ -41,13 +41,11 @@ export function fetchTools(name, packages, options = []) {
   return folder
 }
 
-/** Installs a major version of Node.js from conda-forge if necessary, and returns the path of its program. */
-export function fetchNode(major, { isForWindows = false } = {}) {
-  const environment = isForWindows
-    ? new CondaEnvironment(`node-${major}-windows`, [`nodejs=${major}`], ['--platform', 'win-64'])
-    : new CondaEnvironment(`node-${major}`, [`nodejs=${major}`])
-  if (!environment.install()) throw new Unreachable(`micromamba is missing, or could not install Node.js ${major}`)
-  return join(environment.directory, isForWindows ? 'node.exe' : 'bin/node')
+/** Installs Node.js for Windows from conda-forge if necessary, and returns the path of its program. */
+export function fetchWindowsNode() {
+  const environment = new CondaEnvironment('node-windows', ['nodejs=26'], ['--platform', 'win-64'])
+  if (!environment.install()) throw new Unreachable('micromamba is missing, or could not install Node.js for Windows')
+  return join(environment.directory, 'node.exe')
 }
 
 /** Installs the newest GCC from conda-forge if there is none in the cache, and returns the path of its g++. */

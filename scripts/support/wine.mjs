@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root, scratch } from './project.mjs'
-import { fetchNode } from './tools.mjs'
+import { fetchWindowsNode } from './tools.mjs'
 
 const folder = join(scratch, 'windows')
 const wine = ['/usr/lib/wine/wine64', '/usr/bin/wine64', '/usr/bin/wine'].find(existsSync)
@@ -55,7 +55,7 @@ async function preparePrefix() {
 
 /** The path of node.exe. Installs it and creates the Wine environment on the first call. */
 export async function nodeOfWindows() {
-  const node = fetchNode(22, { isForWindows: true })
+  const node = fetchWindowsNode()
   await preparePrefix()
   return node
 }
