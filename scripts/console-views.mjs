@@ -16,7 +16,6 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { helpIfAsked } from './support/help.mjs'
 import { steadyPorts } from './support/ports.mjs'
@@ -24,7 +23,7 @@ import { ServerProcess, serving, spawnVarve } from './support/servers.mjs'
 
 helpIfAsked(import.meta.url)
 
-const cli = fileURLToPath(new URL('../dist/server/cli.js', import.meta.url))
+const cli = join(import.meta.dirname, '../dist/server/cli.js')
 const limitMs = 1_000
 const text = { type: 'string' }
 const { values: flags } = parseArgs({
@@ -102,7 +101,7 @@ async function startConsole(directory) {
 
 async function startShards(directory) {
   const ports = [...(await steadyPorts(10)), ...(await steadyPorts(10))]
-  const script = fileURLToPath(new URL('cluster.mjs', import.meta.url))
+  const script = join(import.meta.dirname, 'cluster.mjs')
   const args = [script, '--shards=3', `--dir=${directory}`, `--ports=${ports}`]
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   process.on('exit', () => child.kill())

@@ -2,11 +2,10 @@
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { scratch } from './support/directory.ts'
 
-const script = fileURLToPath(new URL('../native/headers.cjs', import.meta.url))
+const script = join(import.meta.dirname, '../native/headers.cjs')
 
 /** Creates files whose content is their path. */
 function filesIn(base: string, paths: readonly string[]): void {

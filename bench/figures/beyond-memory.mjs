@@ -3,7 +3,6 @@
 
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { Ended, withContainer, withProcess } from '../support/contained.mjs'
 import { gp3 } from '../support/container.mjs'
 import { keyBytes } from '../support/data.mjs'
@@ -13,7 +12,7 @@ import { sized } from '../support/trial.mjs'
 import { bytesIn } from '../support/usage.mjs'
 
 export const peers = ['lmdb', 'better-sqlite3', 'rocksdb-native']
-const enginesFile = fileURLToPath(new URL('../support/engines.mjs', import.meta.url))
+const enginesFile = join(import.meta.dirname, '../support/engines.mjs')
 const steps = new URL('beyond-memory/process.mjs', import.meta.url)
 
 /** The signals with which a process ends if the benchmark is interrupted. */

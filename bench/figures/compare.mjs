@@ -1,13 +1,13 @@
 // Runs a benchmark on varve and on other stores in turn, each in a process of its own, and prints the medians of varve
 // divided by those of the best other store.
 
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 import { runInChild } from '../support/child.mjs'
 import { comparison, medianOf, own } from '../support/comparison.mjs'
 import { provide } from '../support/installed.mjs'
 import { printRows } from '../support/report.mjs'
 
-const beside = (file) => fileURLToPath(new URL(file, import.meta.url))
+const beside = (file) => join(import.meta.dirname, file)
 const lmdb = `${beside('../support/engines.mjs')}:lmdb`
 const sqlite = 'better-sqlite3'
 /** The benchmarks that can be compared, with the other stores that run if `--engine` names none. */

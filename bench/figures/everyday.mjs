@@ -3,7 +3,6 @@
 
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { scattered } from '../support/data.mjs'
 import { hundredths, median, printRows } from '../support/report.mjs'
 import { engineOf } from '../support/stores.mjs'
@@ -11,7 +10,7 @@ import { counted } from '../support/timed.mjs'
 import { sized } from '../support/trial.mjs'
 
 const ownStore = { url: new URL('everyday/stores.mjs', import.meta.url).href, name: 'varve' }
-const processFile = fileURLToPath(new URL('everyday/process.mjs', import.meta.url))
+const processFile = join(import.meta.dirname, 'everyday/process.mjs')
 const pageLength = 50
 const ordersOfCustomer = 10
 const starts = sized(9, 1)

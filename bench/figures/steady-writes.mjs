@@ -4,7 +4,6 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { keyBytes, keyOf, makeRandom, makeRandomBytes } from '../support/data.mjs'
 import { provide } from '../support/installed.mjs'
 import { hundredths, printRows } from '../support/report.mjs'
@@ -12,7 +11,7 @@ import { fillStore, nameOf, openStore } from '../support/stores.mjs'
 import { bytesIn, meter, settle } from '../support/usage.mjs'
 
 export const peer = 'rocksdb-native'
-const enginesFile = fileURLToPath(new URL('../support/engines.mjs', import.meta.url))
+const enginesFile = join(import.meta.dirname, '../support/engines.mjs')
 const bytesPerMs = 25_000
 const batchEntries = 250
 

@@ -5,12 +5,11 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { open } from '../../dist/lib/index.js'
 import { limit } from '../support/report.mjs'
 import { sized } from '../support/trial.mjs'
 
-const program = fileURLToPath(import.meta.url)
+const program = import.meta.filename
 const memory = '/dev/shm'
 const fewDescriptors = 256
 const valueBytes = 8 << 10
@@ -90,4 +89,4 @@ async function rateOf(get, inFlight) {
   return Math.round((gets * 1000) / (performance.now() - beganMs))
 }
 
-if (process.argv[1] === program) console.log(JSON.stringify(await read(process.argv[2], Number(process.argv[3]))))
+if (import.meta.main) console.log(JSON.stringify(await read(process.argv[2], Number(process.argv[3]))))

@@ -3,11 +3,10 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
-const program = fileURLToPath(new URL('../run.mjs', import.meta.url))
-const queueProgram = fileURLToPath(new URL('queue-process.mjs', import.meta.url))
+const program = join(import.meta.dirname, '../run.mjs')
+const queueProgram = join(import.meta.dirname, 'queue-process.mjs')
 
 /** Returns what the benchmark writes to `--out`, also if it misses a limit. Returns undefined if it fails. */
 export function runInChild(args, directory, timeout) {

@@ -2,12 +2,12 @@
 // the limited memory, and outlives a kill.
 
 import { spawn } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 import { Container, NoContainer } from './container.mjs'
 import { isTrial } from './trial.mjs'
 import { anonymousBytes } from './usage.mjs'
 
-const program = fileURLToPath(new URL('contained-process.mjs', import.meta.url))
+const program = join(import.meta.dirname, 'contained-process.mjs')
 const signals = ['SIGINT', 'SIGTERM']
 const sampleMs = 20
 

@@ -1,9 +1,9 @@
 // Names the commit for which test and benchmark results are stored. The result files themselves are also in git, but do
 // not count as changes.
 import { spawnSync } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 
-const root = fileURLToPath(new URL('../..', import.meta.url))
+const root = join(import.meta.dirname, '../..')
 
 /** @param {string[]} args */
 const git = (args) => spawnSync('git', args, { cwd: root, encoding: 'utf8' })

@@ -1,10 +1,9 @@
 // Functions that most scripts use: paths in the project, and running commands.
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { join, resolve } from 'node:path'
 
-export const root = resolve(dirname(fileURLToPath(import.meta.url)), '..', '..')
+export const root = resolve(import.meta.dirname, '..', '..')
 export const inRoot = (...parts) => join(root, ...parts)
 /** The directory for temporary files of the scripts, such as stamps and reports. git ignores it. */
 export const scratch = inRoot('.setup')

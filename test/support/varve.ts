@@ -4,12 +4,11 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { type ServerProcess, serving, spawnVarve } from '../../scripts/support/servers.mjs'
 import { atEndOfFile } from './cleanup.ts'
 import { withoutLateProgress } from './late-progress.ts'
 
-export const root = fileURLToPath(new URL('../../', import.meta.url))
+export const root = join(import.meta.dirname, '../../')
 
 /** Path of the built `varve` program, to be run by Node.js. */
 export const program = join(root, 'dist', 'server', 'cli.js')

@@ -7,7 +7,7 @@
 // The sizes are as large as twenty minutes on two cores allow for all sections together, except for those with `isLong`.
 // These run only if they are named.
 
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 import { engines } from '../../support/engines.mjs'
 import { median } from '../../support/report.mjs'
 import { sized } from '../../support/trial.mjs'
@@ -16,7 +16,7 @@ import { peer as steadyPeer } from '../steady-writes.mjs'
 import { container, npmPackage, program, throttle } from './rivals.mjs'
 
 const peerNames = Object.keys(engines)
-const enginesFile = fileURLToPath(new URL('../../support/engines.mjs', import.meta.url))
+const enginesFile = join(import.meta.dirname, '../../support/engines.mjs')
 const rounds = sized(3, 1)
 const dataSets = [
   { valueBytes: 100, entries: sized(500_000, 1000) },
@@ -59,7 +59,7 @@ const reads = {
 const start = {
   needs: () => [npmPackage('lmdb'), npmPackage('better-sqlite3')],
   measure(bench) {
-    const engine = `${fileURLToPath(new URL('../everyday/stores.mjs', import.meta.url))}:lmdb,better-sqlite3`
+    const engine = `${join(import.meta.dirname, '../everyday/stores.mjs')}:lmdb,better-sqlite3`
     const entries = sized(20_000, 1000)
     return { entries, rows: compare(bench, 'everyday', { engine, entries, only: 'process' }) }
   }

@@ -3,7 +3,6 @@
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { ServerProcess } from '../../../scripts/support/servers.mjs'
 import { Calls } from './calls.mjs'
 import { libraryPrograms } from './library.mjs'
@@ -12,7 +11,7 @@ import { serverPrograms } from './servers.mjs'
 
 export const programNames = Object.keys({ ...libraryPrograms, ...serverPrograms })
 
-const processFile = fileURLToPath(new URL('process.mjs', import.meta.url))
+const processFile = join(import.meta.dirname, 'process.mjs')
 
 /**
  * Unlike /proc/sys/vm/drop_caches, this needs no rights and leaves other files alone.

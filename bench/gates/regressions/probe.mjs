@@ -3,7 +3,6 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 
 /** A process that runs for longer gets SIGALRM, so that one that hangs fails its program. */
 const secondsMax = 90
@@ -26,7 +25,7 @@ export function requireSuccess([code, signal], output) {
  * @param {string} directory
  */
 export function compileProbe(directory) {
-  const [source, library] = [fileURLToPath(new URL('probe.cc', import.meta.url)), join(directory, 'probe.so')]
+  const [source, library] = [join(import.meta.dirname, 'probe.cc'), join(directory, 'probe.so')]
   const [compiler, ...flags] = (process.env.CXX || 'c++').split(' ')
   execFileSync(compiler, [...flags, '-std=c++20', '-O2', '-shared', '-fPIC', '-o', library, source, '-ldl'])
   return library

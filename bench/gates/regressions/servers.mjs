@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { Redis } from 'ioredis'
 import { serving, spawnVarve } from '../../../scripts/support/servers.mjs'
@@ -90,7 +89,7 @@ function onCluster(run, clients) {
 
 /** @type {Clients} */
 function bullmq(port) {
-  const program = fileURLToPath(new URL('../../support/queue-process.mjs', import.meta.url))
+  const program = join(import.meta.dirname, '../../support/queue-process.mjs')
   const task = JSON.stringify({ count: sized(2000, 20), ports: [port] })
   // BullMQ waits for a server that has ended.
   return promisify(execFile)(process.execPath, [program, task], { timeout: 60_000 })

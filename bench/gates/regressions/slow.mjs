@@ -2,7 +2,6 @@
 
 import { mkdtempSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { ServerProcess } from '../../../scripts/support/servers.mjs'
 import { hundredths, limit, printRows } from '../../support/report.mjs'
 import { requireSuccess } from './probe.mjs'
@@ -18,7 +17,7 @@ import { requireSuccess } from './probe.mjs'
  * @typedef {{ load: string, baseline: SlowFigures, checkout: SlowFigures }} SlowComparison
  */
 
-const processFile = fileURLToPath(new URL('slow-process.mjs', import.meta.url))
+const processFile = join(import.meta.dirname, 'slow-process.mjs')
 /** A process that hangs is ended after this time. */
 const timeoutMs = 300_000
 /** The moment of a flush varies from run to run, and so does the size of its table. */

@@ -4,8 +4,8 @@
 //   10.77.0.1, .2, .3 (e0 of varve-<pid>-1, …)  ─veth─  bridge of varve-<pid>-0, 10.77.0.254
 import { execFileSync, spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { fileURLToPath } from 'node:url'
 import { memberConfig, spawnVarve } from '../servers.mjs'
 
 /**
@@ -19,7 +19,7 @@ import { memberConfig, spawnVarve } from '../servers.mjs'
  * @property {Record<string, object>} sections
  */
 
-const asker = fileURLToPath(new URL('ask.mjs', import.meta.url))
+const asker = join(import.meta.dirname, 'ask.mjs')
 /** @type {(command: string, ...args: string[]) => Buffer} */
 const run = (command, ...args) => execFileSync(command, args, { stdio: 'pipe' })
 
