@@ -92,7 +92,7 @@ const tools = {
     }
   },
   webpack: bundler(
-    ['webpack@5', 'webpack-cli@6'],
+    ['webpack@5', 'webpack-cli@8'],
     {
       'webpack.config.cjs': `module.exports = {
   mode: 'production', target: 'node', entry: './${serverFile}', output: { filename: 'out.cjs' },
@@ -103,12 +103,12 @@ const tools = {
     'dist/out.cjs'
   ),
   rollup: bundler(
-    ['rollup@4'],
+    ['rollup@5'],
     {},
     ['rollup/dist/bin/rollup', serverFile, '--file', 'out.mjs', ...lines.rollup.split(' ')],
     'out.mjs'
   ),
-  vite: bundler(['vite@7'], {}, ['vite/bin/vite.js', 'build', '--ssr', serverFile], 'dist/server.js'),
+  vite: bundler(['vite@8'], {}, ['vite/bin/vite.js', 'build', '--ssr', serverFile], 'dist/server.js'),
   next: {
     packages: ['next@16', 'react@19', 'react-dom@19'],
     files: {
@@ -128,7 +128,7 @@ const tools = {
     ['jest/bin/jest.js', '--runInBand']
   ]),
   vitest: runner(
-    ['vitest@4'],
+    ['vitest@5'],
     // vitest would find the configuration of this repository in a parent folder.
     { 'vitest.config.mjs': 'export default {}', 'a.test.mjs': toModule(suite), 'b.test.mjs': toModule(suite) },
     ['threads', 'forks'].map((pool) => ['vitest/vitest.mjs', 'run', '--globals', `--pool=${pool}`])
