@@ -7,7 +7,6 @@ import { keyOf, makeRandom, scattered } from '../../support/data.mjs'
 import { waitFor } from '../../support/nodes.mjs'
 import { sized } from '../../support/trial.mjs'
 import { encode, withServer } from '../../support/watched-server.mjs'
-import { frontEnds, kinds } from '../search/documents.mjs'
 
 const elements = sized(200_000, 200)
 const longValue = () => Buffer.alloc(sized(50_000_000, 500_000), 'varve')
@@ -55,13 +54,32 @@ export const geo = (path, measure) =>
     })
   })
 
+function setDocument(i) {
+  const note = 'Leave the parcel at the door of the second house.'
+  const document = { tag: `tag${i % 4}`, n: scattered(i), name: `Customer ${i}`, note }
+  return ['SET', `doc:${String(i).padStart(9, '0')}`, JSON.stringify(document)]
+}
+
+async function buildIndexes(redis, commands) {
+  for (const command of commands) await redis.call(...command.split(' '))
+  for (; ; await sleep(20)) {
+    const states = (await redis.call('VARVE.INDEX', 'LIST')).map((index) => index[index.indexOf('state') + 1])
+    if (states.every((state) => state === 'ready')) return
+    if (!states.includes('building')) throw new Error(`The indexes are ${states}.`)
+  }
+}
+
 export const queries = (path, measure) =>
   withServer(path, async (server) => {
-    const { redis } = server
-    await server.load(elements, (i) => kinds.json.writes.SET(i, `tag${i % 4}`, scattered(i)))
-    const builds = { 'FT.CREATE on 200 000 documents': frontEnds.ft, 'VARVE.INDEX CREATE, twice': frontEnds.varve }
-    for (const [name, { declare, untilBuilt }] of Object.entries(builds))
-      await measure({ [name]: server }, () => declare(redis, 'json').then(() => untilBuilt(redis)))
+    await server.load(elements, setDocument)
+    const builds = {
+      'FT.CREATE on 200 000 documents': [
+        'FT.CREATE docs ON json PREFIX 1 doc: SCHEMA $.tag AS tag TAG $.n AS n NUMERIC'
+      ],
+      'VARVE.INDEX CREATE, twice': ['VARVE.INDEX CREATE tag ON tag', 'VARVE.INDEX CREATE n ON n']
+    }
+    for (const [name, commands] of Object.entries(builds))
+      await measure({ [name]: server }, () => buildIndexes(server.redis, commands))
     await measureEach(server, measure, {
       'FT.SEARCH, the first total': 'FT.SEARCH docs * SORTBY n',
       'FT.SEARCH, the total of a union': 'FT.SEARCH docs @tag:{tag0|tag1|tag2}',
@@ -131,8 +149,7 @@ async function measureMembers(members, measure) {
 export async function cluster(path, measure) {
   const peers = (await steadyPorts(3)).map((port) => ({ host: '127.0.0.1', port }))
   const members = []
-  let finish
-  const finished = new Promise((resolve) => (finish = resolve))
+  const { promise: finished, resolve: finish } = Promise.withResolvers()
   const work = (member) => {
     if (members.push(member) === peers.length) finish(measureMembers(members, measure))
     return finished
