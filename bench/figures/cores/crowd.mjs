@@ -19,10 +19,7 @@ export async function withCrowd(port, count, requests, work) {
   const buffer = Buffer.alloc(4096)
   const sockets = []
   let [answered, next] = [0, 0]
-  let fail
-  const failed = new Promise((_, reject) => {
-    fail = reject
-  })
+  const { promise: failed, reject: fail } = Promise.withResolvers()
   const send = (socket) => {
     next = (next + stride) % requests.length
     socket.write(requests[next])

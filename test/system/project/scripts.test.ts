@@ -58,16 +58,22 @@ describe('the modules of scripts/ and bench/', () => {
     const joined = [...text.matchAll(/\binRoot\(((?:'[^']+',?\s*)+)/g)].map(([, parts = '']) =>
       parts.match(/[^',\s]+/g)?.join('/')
     )
+    const beside = [...text.matchAll(/\bjoin\(import\.meta\.dirname, '([^']+)'\)/g)].map(([, name = '']) =>
+      join(dirname(path), name)
+    )
     const quoted = text.match(/(?<=')(?:test|scripts|bench|docs|examples)\/[\w./-]+(?=')/g) ?? []
     const isSource = /^(?!native\/vendor)(lib|server|native|test|scripts|bench|docs|examples|deploy)\//
     const named = [...joined, ...quoted].filter((one) => one !== undefined && isSource.test(one)) as string[]
-    return [...loaded, ...named].filter((one) => !existsSync(join(root, one))).map((one) => `${path} names ${one}`)
+    return [...loaded, ...beside, ...named]
+      .filter((one) => !existsSync(join(root, one)))
+      .map((one) => `${path} names ${one}`)
   }
 
   test('name only files that exist', () => {
     expect(modules.flatMap((path) => missingPaths(path, textOf(path)))).toEqual([])
     const moved = `inRoot('test', 'gone', 'reporter.ts'); run('test/gone.test.ts'); await import('./gone.mjs')`
     expect(missingPaths('scripts/a.mjs', moved)).toHaveLength(3)
+    expect(missingPaths('scripts/a.mjs', `join(import.meta.dirname, 'gone.mjs')`)).toHaveLength(1)
   })
 })
 
