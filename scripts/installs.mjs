@@ -35,7 +35,7 @@ const manager = (name, version, file) => () =>
 const managers = {
   npm11: manager('npm', '11', 'bin/npm-cli.js'),
   npm12: manager('npm', '12', 'bin/npm-cli.js'),
-  pnpm: manager('pnpm', '10', 'bin/pnpm.cjs'),
+  pnpm: manager('pnpm', '12', 'bin/pnpm.mjs'),
   yarn: manager('yarn', '1', 'bin/yarn.js'),
   berry: manager('@yarnpkg/cli-dist', '4', 'bin/yarn.js')
 }
