@@ -1,4 +1,4 @@
-# The base image is pinned to one version, so it gets the security fixes of Node.js only through such an update.
+# The base image is pinned, so it gets the security fixes of Node.js only through such an update.
 version: 2
 updates:
   - package-ecosystem: docker
