@@ -7,6 +7,7 @@
 //   node scripts/platforms.mjs here               the platform of this machine
 //   … --tarball=varve.tgz                         with a tarball that exists already
 //
+// It takes files from dist/ of this clone, so run "node scripts/setup.mjs packages modules" first.
 // The tarball must contain the prebuilds of these platforms (npm run prebuilds). Exits with 77 if a runtime is missing,
 // or if it cannot be downloaded.
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

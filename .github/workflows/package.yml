@@ -45,7 +45,7 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           name: package
-      - run: npm ci --ignore-scripts
+      - run: node scripts/setup.mjs packages modules
       - run: node scripts/platforms.mjs --tarball=varve.tgz here
 
   # Alpine Linux has musl. AlmaLinux 8 has glibc 2.28, the oldest supported version, and gets the Node.js of the runner.
@@ -68,7 +68,7 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           name: package
-      - run: npm ci --ignore-scripts
+      - run: node scripts/setup.mjs packages modules
       - run: >
           docker run --rm --volume "$PWD":/varve --volume "$(node -p 'path.join(process.execPath, "../..")')":/opt/node:ro
           --workdir /varve ${{ matrix.system.image }} sh -c "$COMMAND"
