@@ -19,13 +19,29 @@ test('setup refuses a step that there is not', () => {
   expect(stderr).toContain('there is no step "adon"; the steps are tools, packages, vendor, addon, modules, types')
 })
 
+/** The options with which Node.js claims to have that version. */
+const posingAs = (version: string) => [
+  '--import',
+  `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '${version}' })`
+]
+
 test.each(['setup', 'prepare', 'deploy', 'docs'])('%s.mjs ends at once on an older Node.js', (name) => {
-  const older = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '25.9.0' })`
-  expect(node(['--import', older, `scripts/${name}.mjs`, '--help'])).toMatchObject({
+  expect(node([...posingAs('18.20.0'), `scripts/${name}.mjs`, '--help'])).toMatchObject({
     status: 1,
     stdout: '',
-    stderr: expect.stringMatching(/^varve needs Node\.js 26 or later, but .* is Node\.js 25\.9\.0\. .*\n$/)
+    stderr: expect.stringMatching(/^varve needs Node\.js [\d.]+ or later, but .* is Node\.js 18\.20\.0\. .*\n$/)
   })
+})
+
+test('the oldest Node.js of a clone is that of `engines`, to its last number', () => {
+  const clone = join(work, 'engines')
+  const script = 'scripts/support/node-version.mjs'
+  mkdirSync(join(clone, 'scripts', 'support'), { recursive: true })
+  copyFileSync(join(root, script), join(clone, script))
+  writeFileSync(join(clone, 'package.json'), '{ "engines": { "node": ">=26.15.1" } }')
+  const versions = ['24.22.1', '26.9.0', '26.15.0', '26.15.1', '26.100.0', '27.0.0']
+  const accepted = versions.filter((version) => node([...posingAs(version), join(clone, script)]).status === 0)
+  expect(accepted).toEqual(['26.15.1', '26.100.0', '27.0.0'])
 })
 
 test('npm run test:conformance fails where there are no files', () => {

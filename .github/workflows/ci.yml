@@ -51,6 +51,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version-file: .nvmrc
+          check-latest: true
       # Tests of what only Linux has are skipped by name.
       - run: CI=false npm test && CI=false npm run test:unit
         shell: bash
@@ -67,5 +68,6 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version-file: .nvmrc
+          check-latest: true
       - run: node scripts/setup.mjs packages
       - run: node scripts/check-docker.mjs

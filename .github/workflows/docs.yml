@@ -24,6 +24,7 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version-file: .nvmrc
+          check-latest: true
           package-manager-cache: false
       - id: pages
         uses: actions/configure-pages@v6

@@ -19,6 +19,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version-file: .nvmrc
+          check-latest: true
       - id: list
         run: echo "names=$(node scripts/long.mjs --list --json)" >>"$GITHUB_OUTPUT"
 

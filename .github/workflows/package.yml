@@ -42,6 +42,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version-file: .nvmrc
+          check-latest: true
       - uses: actions/download-artifact@v7
         with:
           name: package
@@ -65,6 +66,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version-file: .nvmrc
+          check-latest: true
       - uses: actions/download-artifact@v7
         with:
           name: package
