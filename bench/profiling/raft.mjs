@@ -97,7 +97,7 @@ class Cluster {
 
   /** Delivers messages until no node has anything left to do. */
   settle() {
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false
       for (const member of this.#members) if (this.#process(member)) isBusy = true
     }
@@ -139,7 +139,7 @@ function propose(cluster, count, batch) {
   const first = cluster.applied
   const messagesBefore = cluster.messages
   const start = performance.now()
-  for (let sent = 0; sent < count; ) {
+  for (let sent = 0; sent < count;) {
     const payloads = []
     for (; payloads.length < batch && sent < count; sent++) payloads.push({ size: 128, ref: first + sent })
     if (cluster.leader.propose(payloads).status !== 'appended') throw new Error('A proposal was not taken.')

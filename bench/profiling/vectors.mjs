@@ -84,7 +84,7 @@ async function overRedis(name, server, port, { entries, loadMs = Number.POSITIVE
     const schema = `${tags.join(' ')} v VECTOR HNSW 6 TYPE FLOAT${bits} DIM ${dimensions} DISTANCE_METRIC COSINE`
     await redis.call('FT.CREATE', ...`docs ON HASH PREFIX 1 doc: SCHEMA ${schema}`.split(' '))
     let loaded = 0
-    for (const endMs = performance.now() + loadMs; loaded < entries && performance.now() < endMs; )
+    for (const endMs = performance.now() + loadMs; loaded < entries && performance.now() < endMs;)
       await each(Math.min(50, entries - loaded), 50, () => {
         const i = loaded++
         return redis.hset(`doc:${i}`, { ...tagsOf(i), v: newBytes() })

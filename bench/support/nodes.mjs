@@ -164,7 +164,7 @@ class Nodes {
 
   /** Repeats `step` at the leader while `goesOn`. After a failure it looks for the leader again. */
   async repeat(goesOn, step) {
-    for (let failures = 0; goesOn(); ) {
+    for (let failures = 0; goesOn();) {
       await this.use(await this.leader(), async (redis) => {
         for (; goesOn(); failures = 0) await step(redis)
       }).catch((error) => (++failures < 100 ? sleep(50) : Promise.reject(error)))

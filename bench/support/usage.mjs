@@ -58,7 +58,7 @@ export const bytesIn = (directory) =>
  * its postponed merges.
  */
 export async function settle({ quietMs = sized(8000, 1), pid = process.pid } = {}) {
-  for (let before = Number.NEGATIVE_INFINITY; bytesWritten(pid) - before > 100_000; ) {
+  for (let before = Number.NEGATIVE_INFINITY; bytesWritten(pid) - before > 100_000;) {
     before = bytesWritten(pid)
     await sleep(quietMs)
   }

@@ -97,7 +97,7 @@ class WatchedServer {
 }
 
 async function replies(chunks) {
-  for (let tail = ''; !tail.endsWith(`${endMark}\r\n`); ) {
+  for (let tail = ''; !tail.endsWith(`${endMark}\r\n`);) {
     const { value, done } = await chunks.next()
     if (done) throw new Error('The server has closed the connection.')
     if (tail === '' && value[0] === 0x2d) throw new Error(value.toString('latin1').split('\r')[0])

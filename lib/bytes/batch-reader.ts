@@ -65,7 +65,7 @@ export function* operationsOf(
   }
   while (at < payload.length) {
     const batchEnd = at + batchHeaderBytes + numbers.getUint32(at, true)
-    for (at += batchHeaderBytes; at < batchEnd; ) {
+    for (at += batchHeaderBytes; at < batchEnd;) {
       const kind = payload[at++]
       const keyBytes = passField()
       if (toSkip-- > 0 || (isWanted !== undefined && kind !== kinds.rangeTombstone && !hasWanted(keyBytes, isWanted))) {

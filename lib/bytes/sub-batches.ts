@@ -19,9 +19,9 @@ const withoutValue = (1 << 3) | (1 << 5)
 /** Each sub-batch is a copy. REQUIRES: the engine has accepted the payload. */
 export function* subBatchesOf({ buffer, byteOffset, length }: Uint8Array): Generator<SubBatch, void> {
   const bytes = Buffer.from(buffer, byteOffset, length)
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const batchEnd = at + batchHeaderBytes + bytes.readUInt32LE(at)
-    for (at += batchHeaderBytes; at < batchEnd; ) {
+    for (at += batchHeaderBytes; at < batchEnd;) {
       const start = at
       let operations = 0
       for (; at < batchEnd && operations < subBatchOperationsMax && at - start < subBatchBytesMax; operations++)

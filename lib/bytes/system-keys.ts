@@ -9,7 +9,7 @@ export const prefixBit = (firstByte = 0): number => (firstByte < 8 ? 1 << firstB
 /** The prefixes of the plain puts of short keys into the system space. It decodes nothing, because members call it for each entry. */
 export function systemPrefixesOf(payload: Uint8Array): number {
   let prefixes = 0
-  for (let at = 0, batchEnd = 0; at < payload.length; ) {
+  for (let at = 0, batchEnd = 0; at < payload.length;) {
     if (at >= batchEnd) {
       let bytes = 0
       for (let i = 3; i >= 0; i--) bytes = bytes * 256 + (payload[at + i] as number)

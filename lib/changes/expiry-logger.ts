@@ -171,7 +171,7 @@ export class ExpiryLogger {
     const store = this.#store
     const writes: Promise<void>[] = []
     store.context.writer.drainSync()
-    for (const endMs = timers.monotonicMs() + stepMs; !cursor.isAtEnd; ) {
+    for (const endMs = timers.monotonicMs() + stepMs; !cursor.isAtEnd;) {
       const slice = cursor.take().filter((logged) => this.#concerns(logged))
       if (slice.length > 0) {
         const { isWritten, done } = store.writeNow((batch) => note(slice, writerOf(batch)))

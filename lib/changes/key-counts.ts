@@ -164,7 +164,7 @@ export class KeyCounts implements KeyCounter {
     const { writer, turn } = this.#history.context
     const changes = new Changes(known.sections)
     let { index, sequence } = known.end
-    for (let bytes = 0; index < end.index; ) {
+    for (let bytes = 0; index < end.index;) {
       const records = await writer.whenFree(() => this.#recordsAfter(index))
       if (records === undefined || bytes > writesMax * writeCost.bytes) return undefined
       for (const { kind, payload } of records.slice(0, end.index - index)) {

@@ -64,7 +64,7 @@ class Clearing {
 
   async inBatches(): Promise<void> {
     await this.#components.writer.drain()
-    for (let fetches = 0; this.#hasMore; ) {
+    for (let fetches = 0; this.#hasMore;) {
       const outcome = this.nextBatch(fetches >= fetchesMax, true)
       fetches = outcome instanceof CacheMiss ? fetches + 1 : 0
       await (outcome instanceof CacheMiss ? outcome.fetch() : outcome)

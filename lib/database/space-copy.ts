@@ -85,7 +85,7 @@ class SpaceCopy {
   async *run(): AsyncGenerator<LoadEntry<Buffer, Buffer>> {
     const source = this.#source
     const id = this.#fromId
-    for (let range: PageRange | undefined = { values: false, collections: true }; range !== undefined; ) {
+    for (let range: PageRange | undefined = { values: false, collections: true }; range !== undefined;) {
       const asked: PageRange = range
       const page = await this.#finish(fetched(this.#store, () => source.page(id, asked, pageLimits)))
       for (const [key] of page.entries) {

@@ -362,7 +362,7 @@ export class TickHistory {
 /** Interpolates from one ascending list to another. Beyond the last point, the result rises by less than 1. */
 function interpolated(from: readonly number[], to: readonly number[], value: number): number {
   let low = 0
-  for (let high = from.length; high - low > 1; ) {
+  for (let high = from.length; high - low > 1;) {
     const middle = (low + high) >>> 1
     if ((from[middle] as number) <= value) low = middle
     else high = middle

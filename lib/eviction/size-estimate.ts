@@ -56,7 +56,7 @@ export const isDecidable = ({ gte, lt = '' }: TextRange): boolean => Math.max(gt
 
 function takeRange(sorted: string[], range: TextRange): string[] {
   let start = 0
-  for (let high = sorted.length; start < high; ) {
+  for (let high = sorted.length; start < high;) {
     const middle = (start + high) >>> 1
     if ((sorted[middle] as string) < range.gte) start = middle + 1
     else high = middle

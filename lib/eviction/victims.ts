@@ -72,7 +72,7 @@ export class Hand {
     const sparesRead = policy.endsWith('-lru') || policy.endsWith('-lfu')
     const pageNumber = this.#pageNumber
     const victims: Victim[] = []
-    for (let left = wantedBytes; left > 0 && victims.length < victimsMax && this.#candidates.length > 0; ) {
+    for (let left = wantedBytes; left > 0 && victims.length < victimsMax && this.#candidates.length > 0;) {
       const { entry, mark } = this.#candidates.pop() as Candidate
       const space = spaces.get(entry.space)
       if (space === undefined || (sparesRead && usage.markOf(entry.hash) !== mark)) continue

@@ -32,7 +32,7 @@ export const memberText = (name: Buffer, value: Buffer, meter: Meter): Steps<Buf
 function* withoutNulls({ document, node }: JsonValue, meter: Meter): Steps<Buffer> {
   if (document.typeOf(node) !== 'object') return document.textOf(node)
   const edits = new Edits(document)
-  for (let inner = node + 1; inner < document.after(node); ) {
+  for (let inner = node + 1; inner < document.after(node);) {
     const type = document.typeOf(inner)
     if (type === 'null') edits.remove(inner)
     inner = type === 'array' ? document.after(inner) : inner + 1

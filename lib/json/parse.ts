@@ -10,10 +10,10 @@ import { compacted } from './strings.ts'
 
 /** Throws a JsonError. A text that is canonical already is not copied. */
 export function* parseDocument(bytes: Buffer, meter: Meter): Steps<JsonDocument> {
-  for (let text = bytes; ; ) {
+  for (let text = bytes; ;) {
     const scanner = new Scanner(text)
     const { document, suspects } = scanner
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const before = workOf(scanner)
       isDone = scanner.advance(stepBytes)
       if (meter.add(300 + workOf(scanner) - before)) yield

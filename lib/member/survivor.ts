@@ -34,7 +34,7 @@ export class Survivor {
   /** The entries that are not applied, in batches of limited size. */
   *unapplied(): Generator<readonly LogEntry[], void> {
     const { log, applied } = this.member
-    for (let next = applied.index + 1; ; ) {
+    for (let next = applied.index + 1; ;) {
       const entries = log.read(next, readBytes) ?? []
       if (entries.length === 0) return
       next += entries.length

@@ -124,7 +124,7 @@ async function replaceNodes(commands, outputs, terraform, ignoresHealth) {
   // These nodes have been replaced already. Replacing them again, beside another one, would stop two nodes.
   const options = terraform.filter((option) => !option.startsWith('-replace='))
   if (left.length === 0) console.log('All nodes have the current settings.')
-  for (let present = outputs; left.length > 0; ) {
+  for (let present = outputs; left.length > 0;) {
     const name = await nextToStop(commands, present, left, ignoresHealth)
     if (!commands.isDry) console.log(`\nReplacing ${name}. Its data volume stays.`)
     commands.terraform('apply', replacing(name), ...options)

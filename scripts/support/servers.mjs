@@ -87,7 +87,7 @@ export class ServerProcess {
    */
   async printed(pattern, stream = 'stdout') {
     const pipe = this.child[stream]
-    for (let exit; !pattern.test(this.#read(stream)); ) {
+    for (let exit; !pattern.test(this.#read(stream));) {
       if (exit) throw new Error(`${this.#commandLine} ended with ${exit[0] ?? exit[1]}:\n${this.output.slice(-8000)}`)
       const more = pipe ? new Promise((resolve) => pipe.once('data', () => resolve())) : sleep(20)
       exit = await Promise.race([this.exited, more])

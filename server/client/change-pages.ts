@@ -41,7 +41,7 @@ export class ChangePages {
     const request = encodeRequest(['CHANGES', 'SINCE', since, ...range, ...block, ...replyOptions])
     const endMs = environment.monotonicMs() + timeoutMs
     const first = point === undefined && targets.length > 1 ? await this.#withLongestHistory() : undefined
-    for (let refusals = 0; ; ) {
+    for (let refusals = 0; ;) {
       signal.throwIfAborted()
       this.#pool ??= first === undefined ? Pool.forReads(this.#settings) : Pool.inBackground(this.#settings, first)
       try {

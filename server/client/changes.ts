@@ -233,7 +233,7 @@ export class ChangeFeed<Key = string, Value = string> {
     const { timeoutMs, environment } = this.#settings
     const router = this.#router
     const endMs = environment.monotonicMs() + timeoutMs
-    for (let leftMs = timeoutMs; router.shards === undefined || router.isClosed; ) {
+    for (let leftMs = timeoutMs; router.shards === undefined || router.isClosed;) {
       const options = { timeoutMs: leftMs, signal: this.#ending.signal }
       const reply = router.toLeader(['CHANGES', 'SINCE', 'NOW', ...this.#request.range], false, options)
       const { lastWrite } = router

@@ -40,7 +40,7 @@ export async function clear(
     deleted += keys.length
   }
   try {
-    for (let rest = range; rest !== undefined && deleted < limit; ) {
+    for (let rest = range; rest !== undefined && deleted < limit;) {
       const count = Math.min(limit - deleted, pageEntriesMax)
       const page = await pageOf(send, rest, { ...call, reverse, values: false, collections: true, count })
       const keys = page.entries.map(([key]) => key)

@@ -171,7 +171,7 @@ export class ClientBackend implements Backend {
     request: CollectionRequest<'range'>,
     options: CollectionCallOptions | undefined
   ): AsyncGenerator<Elements, void> {
-    for (let rest: CollectionRequest<'range'> | undefined = request; rest !== undefined; ) {
+    for (let rest: CollectionRequest<'range'> | undefined = request; rest !== undefined;) {
       const stream = { ...rest.flags.stream, limit: Math.min(pageElements, rest.flags.stream?.limit ?? pageElements) }
       const page = (await this.#run({ ...rest, flags: { ...rest.flags, stream } }, true, options)) as readonly Row[]
       yield page
@@ -186,7 +186,7 @@ export class ClientBackend implements Backend {
     const { type, flags } = request
     const [min, max, offset, limit] = request.items as [Item, Item, number, number]
     if (flags.by === 'score' || flags.by === 'member') {
-      for (let done = 0; done !== limit; ) {
+      for (let done = 0; done !== limit;) {
         const count = limit < 0 ? pageElements : Math.min(pageElements, limit - done)
         const page = await this.#run({ ...request, items: [min, max, offset + done, count] }, true, options)
         yield flags.by === 'member' ? await this.#withScores(request, page, options) : page

@@ -64,7 +64,7 @@ export async function* entriesIn(
     rest === undefined || left <= 0
       ? undefined
       : pageOf(send, rest, { ...pages, count: Math.min(left, pageEntriesMax) })
-  for (let asked = ask(range); asked !== undefined; ) {
+  for (let asked = ask(range); asked !== undefined;) {
     const { entries, rest } = await asked
     left -= entries.length
     asked = ask(rest)

@@ -54,7 +54,7 @@ async function fewerFaults<Kind extends string>(
 ): Promise<void> {
   let plan = faults
   for (let size = Math.ceil(plan.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    for (let at = 0; at < plan.length; ) {
+    for (let at = 0; at < plan.length;) {
       const without = [...plan.slice(0, at), ...plan.slice(at + size)]
       if (await fails(without)) plan = without
       else at += size

@@ -121,7 +121,7 @@ test('scanCount continues where the last call ended', async () => {
     const scan = native.openScan(database.engine, 0, flags, Buffer.from(nameOf(100)), null, -1, 500)
     let entries = 0
     let last = 0
-    for (facts[1] = 0; facts[1] !== 1; ) {
+    for (facts[1] = 0; facts[1] !== 1;) {
       const some = native.scanCount(scan, 2, 7, facts)
       expect(some).toBeLessThanOrEqual(7)
       entries += some

@@ -121,7 +121,7 @@ describe('a long scan', () => {
   async function countByJobs(database: Database, flags: number): Promise<number> {
     const scan = native.openScan(database.engine, 0, flags, null, null, -1, 0)
     let entries = 0
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const page = await done(native.scanPageJob(scan, 1 << 16, 8 << 10, 1000))
       entries += page.entries
       isDone = ((page.info[2] ?? 0) & 1) !== 0

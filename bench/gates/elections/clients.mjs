@@ -53,7 +53,7 @@ export class Clients {
 
   async #run(timeoutMs) {
     const { founders } = this.#nodes
-    for (let id = founders[this.#random(founders.length)]; !this.#isEnding; ) {
+    for (let id = founders[this.#random(founders.length)]; !this.#isEnding;) {
       const socket = connect({ host: '127.0.0.1', port: this.#nodes.port(id), noDelay: true, timeout: timeoutMs })
       socket.on('timeout', () => socket.destroy()).on('error', () => {})
       const refusal = await this.#work(socket.setEncoding('latin1'), id)

@@ -50,7 +50,7 @@ async function inOneTurn(server, items, send) {
 /** REQUIRES: no reply is an array. */
 async function exchange({ socket, chunks }, requests) {
   socket.write(requests.map(encode).join(''), 'latin1')
-  for (let text = ''; ; ) {
+  for (let text = ''; ;) {
     const { value: chunk, done } = await chunks.next()
     if (done) throw new Error('The server has closed the connection.')
     text += chunk
@@ -77,7 +77,7 @@ export async function commandLoad(server, name, keys) {
   let sent = 0
   async function send(wordsOf, count, senders, length) {
     const request = () => wordsOf(keyOf(scattered(sent % keys, keys)), sent++)
-    for (const end = sent + count; sent < end; )
+    for (const end = sent + count; sent < end;)
       await inOneTurn(server, senders, (client) => exchange(client, Array.from({ length }, request)))
   }
   await send(fills[name] ?? commands[name], keys, clients, inFlight)

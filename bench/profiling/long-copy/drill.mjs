@@ -110,7 +110,7 @@ class Drill {
     return this.#interrupted('backup', async (child, killed) => {
       await this.#open(child, { archive: { url: `${url}/archive`, ...options } })
       const startMs = performance.now() - this.#overwrites / overwritesPerMs
-      for (let said; ; ) {
+      for (let said; ;) {
         const { bases, state, error } = await this.#overwriteUpTo(
           child,
           overwritesPerMs * (performance.now() - startMs)

@@ -27,7 +27,7 @@ export async function* inParts(content: Chunks, size: number, firstSize = size):
   let chunks: Uint8Array[] = []
   let room = firstSize
   for await (const whole of content) {
-    for (let offset = 0; offset < whole.length; ) {
+    for (let offset = 0; offset < whole.length;) {
       if (room === 0) {
         yield { chunks, isLast: false }
         chunks = []
@@ -51,7 +51,7 @@ export async function* inBufferedParts(content: Chunks, size: number): AsyncGene
   let length = 0
   try {
     for await (const chunk of content) {
-      for (let offset = 0; offset < chunk.length; ) {
+      for (let offset = 0; offset < chunk.length;) {
         if (length === size) {
           yield { chunks: [buffer], isLast: false }
           length = 0

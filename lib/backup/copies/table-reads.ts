@@ -79,7 +79,7 @@ export class TableReads {
     const path = join(directory, tableName(table.number))
     const fileBytes = disk.storedBytes(table.fileBytes)
     let from = 0
-    for (let offset = 0, isLast = false; !isLast; ) {
+    for (let offset = 0, isLast = false; !isLast;) {
       const chunk = await this.#read(path, offset)
       offset += chunk.length
       isLast = chunk.length < readBytes

@@ -53,9 +53,7 @@ export interface SortedSetAddOptions extends CollectionWriteOptions {
 
 /** One or several sorted sets or sets of the same space, transaction or client. The members of a set have the score 1. */
 export type OtherSortedSets<Member> =
-  | SortedSet<Member>
-  | MemberSet<Member>
-  | readonly (SortedSet<Member> | MemberSet<Member>)[]
+  SortedSet<Member> | MemberSet<Member> | readonly (SortedSet<Member> | MemberSet<Member>)[]
 
 /** Options of `union` and `intersection` of a sorted set. */
 export interface SortedSetCombineOptions extends CollectionReadOptions {

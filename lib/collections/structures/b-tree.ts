@@ -159,7 +159,7 @@ export class BTree {
   seek(rank: number): BTreePosition {
     const place = this.#top()
     let first = 0
-    for (let level = this.#height(); level > 0; ) {
+    for (let level = this.#height(); level > 0;) {
       const page = place.leaf
       let at = place.path === undefined ? rootStart : 0
       for (let next = childEnd(page, at); next < page.length; next = childEnd(page, at)) {
@@ -179,7 +179,7 @@ export class BTree {
   search(probe: Probe, isAtItem = false): BTreePosition {
     if (!this.isPacked) this.pages.countSearch()
     const place = this.#top()
-    for (let level = this.#height(); level > 0; ) {
+    for (let level = this.#height(); level > 0;) {
       const { leaf: page, path } = place
       const count = findStarts(page, path === undefined ? rootStart : 0, firstItemAt)
       const index = this.#firstAfter(page, 1, count, firstItemAt, probe) - 1
@@ -220,7 +220,7 @@ export class BTree {
     // The getter of `buffer` takes as long as to make a view.
     const { buffer, byteOffset } = leaf
     const items: Buffer[] = []
-    for (let bytes = 0; items.length < starts.length && bytes < readBytesMax; ) {
+    for (let bytes = 0; items.length < starts.length && bytes < readBytesMax;) {
       const next = starts[items.length] as number
       const start = startOf(leaf, next)
       const item = isReference(leaf, next)
@@ -454,7 +454,7 @@ export class BTree {
   /** A binary search among `starts`, from the index `from` up to `to`, for the first record that is after the probe. */
   #firstAfter(page: Buffer, from: number, to: number, itemAt: number, probe: Probe): number {
     let low = from
-    for (let high = to; low < high; ) {
+    for (let high = to; low < high;) {
       const middle = (low + high) >>> 1
       if (this.#isBefore(page, (starts[middle] as number) + itemAt, probe)) low = middle + 1
       else high = middle

@@ -280,7 +280,7 @@ export abstract class Collection<Element> {
   /** `build` with elements. It reads those of a batch before it writes any, because unstored writes slow scans down. */
   *addAll(reader: Reader<Element>): Steps<void> {
     this.beginBuild()
-    for (let isAtEnd = false; !isAtEnd; ) {
+    for (let isAtEnd = false; !isAtEnd;) {
       const all: Element[] = []
       // Each batch has a fixed cost, so they grow with the collection.
       const gatheredMax = Math.max(batchMax.elements, this.size)

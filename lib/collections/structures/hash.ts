@@ -150,7 +150,7 @@ export class StoredHash extends Table<HashField> {
     if (expiring === undefined) return
     expiring.bounds = undefined
     this.isChanged = expiring.isTimerSpent = true
-    for (let left = Math.min(countMax, expiring.hidden); left > 0; ) {
+    for (let left = Math.min(countMax, expiring.hidden); left > 0;) {
       const fields = expiring.times.takeFirst(left)
       this.#reveal(fields.length)
       for (const field of fields) super.remove(field, true)

@@ -120,7 +120,7 @@ export class StoredList extends Sequence<Buffer> {
   /** `remove` as one step. REQUIRES: the list is packed. */
   removeFromPacked(value: Uint8Array, isReverse: boolean, countMax: number): number {
     const { size } = this
-    for (const step = this.#removal(value, isReverse, countMax); step(); );
+    for (const step = this.#removal(value, isReverse, countMax); step(););
     return size - this.size
   }
 

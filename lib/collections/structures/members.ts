@@ -237,7 +237,7 @@ export class Members {
 
   #all(range: PageRange): Pair[] {
     const found: Pair[] = []
-    for (let rest: PageRange | undefined = range; rest !== undefined; ) {
+    for (let rest: PageRange | undefined = range; rest !== undefined;) {
       const page = this.#store.pageSubkeys(rest, { entriesMax: 16, bytesMax: pageBytesMax })
       found.push(...page.entries)
       rest = page.rest

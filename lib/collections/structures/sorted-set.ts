@@ -395,7 +395,7 @@ export class StoredSortedSet extends Sequence<Scored> {
 
   /** All pages of a tree that has just become large are in memory. */
   #putAllMembers(): void {
-    for (let rank = 0; rank < this.size; ) {
+    for (let rank = 0; rank < this.size;) {
       for (const item of this.tree.read(rank, this.size)) {
         this.#putMember(viewOf(item, scoreBytes), item)
         rank++

@@ -84,7 +84,7 @@ export function announce(store: CollectionStore, elements: number): void {
 
 /** Calls `step` until it returns false. A CacheMiss repeats a step, so it has to read before it has any effect. */
 export function* repeat(store: CollectionStore, step: () => boolean): Steps<void> {
-  for (let goesOn = true; goesOn; ) {
+  for (let goesOn = true; goesOn;) {
     try {
       goesOn = step()
       store.forget()

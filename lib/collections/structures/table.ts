@@ -222,7 +222,7 @@ export abstract class Table<Element> extends Collection<Element> {
   #find(member: Uint8Array): number {
     const { content } = this
     if (this.size > packedMax.size) this.store.spend(2)
-    for (let at = 0; at < content.length; ) {
+    for (let at = 0; at < content.length;) {
       const end = endOf(content, at)
       if (isAt(content, at, end, member)) return at
       at = this.#hasValues ? endOf(content, end) : end

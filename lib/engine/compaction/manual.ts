@@ -119,7 +119,7 @@ async function compactInParts(context: ManualContext, { first, last }: Span, nex
     const merge = nextPart(spaceBytes)
     return merge === 'unfit' ? undefined : { merge }
   }
-  for (let hasFreedSpace = false; ; ) {
+  for (let hasFreedSpace = false; ;) {
     await startTask(health.measureAfterRemovals())
     const before = tree.version
     let part: ReturnType<typeof partFor>

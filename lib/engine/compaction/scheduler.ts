@@ -582,7 +582,7 @@ export class Scheduler {
 
   /** Resolves when the running compaction, and a few that follow from it, have ended or failed. */
   async finishCompactions(): Promise<void> {
-    for (let count = 0; count < followingMax && !this.#gaveUp; ) {
+    for (let count = 0; count < followingMax && !this.#gaveUp;) {
       const isEstimate = this.#step !== undefined && 'estimate' in this.#step
       const failures = this.#failures
       await (this.#compacting && this.#awaited(this.#compacting))

@@ -125,7 +125,7 @@ export class TableLoad {
   }
 
   async *batches(): AsyncGenerator<Batch, void> {
-    for (const batches = this.#runs.batches(); ; ) {
+    for (const batches = this.#runs.batches(); ;) {
       this.#check()
       const next = await this.#track(batches.next())
       if (next.done === true) return
@@ -243,7 +243,7 @@ class SortedRuns {
       yield batch
       batch = new Batch()
     }
-    for (let at = 0; at < this.#filledBytes; ) {
+    for (let at = 0; at < this.#filledBytes;) {
       const batch = new Batch()
       at += addFirstBatch(batch, this.#filling.subarray(at))
       yield batch

@@ -67,7 +67,7 @@ export function bodyOf(frame: Uint8Array, payloadBytes: number, operations: numb
 
 export function entriesOf(records: Buffer): LogEntry[] {
   const entries: LogEntry[] = []
-  for (let at = 0; at < records.length; ) {
+  for (let at = 0; at < records.length;) {
     const payloadBytes = records.readUInt32LE(at + 4)
     const start = at + frameStartBytes
     entries.push({

@@ -257,7 +257,7 @@ export async function recount(
     (at < last || lt === undefined) &&
     pass.isSettled(known[at] as RangeSection)
   const sections = known.slice(0, first)
-  for (let at = first; at <= last; ) {
+  for (let at = first; at <= last;) {
     const section = known[at] as RangeSection
     if (isSettled(at)) {
       pass.skip(section)
@@ -285,7 +285,7 @@ async function recountRanges(
 ): Promise<CountedRange[]> {
   const first = split(old, gte)
   const end = lt === undefined ? old.length : split(old, lt)
-  for (let at = first; at < end; ) {
+  for (let at = first; at < end;) {
     const range = old[at++] as CountedRange
     let { sequence } = range
     if (pass.holds(range) || pass.isSpent) {
@@ -367,7 +367,7 @@ class Pass {
     return withCountScan(
       { space, nowMs, turn, sequence: this.#options.sequence, engine: engine(), bounds, withHeads: true },
       async (scan) => {
-        for (let start = from; ; ) {
+        for (let start = from; ;) {
           const wanted = this.#keysPerRange
           const keys = await countNext(scan, wanted, { turn, check: engine })
           const lastKey = native.takeCounted(scan, facts)

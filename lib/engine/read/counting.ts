@@ -56,7 +56,7 @@ export async function countNext(
 ): Promise<number> {
   let entries = 0
   const next = (): number => Math.min(wanted - entries, sliceEntries)
-  for (let isDone = false; !isDone && entries < wanted; ) {
+  for (let isDone = false; !isDone && entries < wanted;) {
     check()
     const asked = next()
     entries += callNative(() => native.scanCount(scan, tiers.noWait, asked, facts))

@@ -75,7 +75,7 @@ export class EntryReader {
   ): Found | typeof longValue {
     const slabs = slabsOf(space)
     slabs.reserve(slabValueBytesMax / 4)
-    for (let room = wantsValue ? slabs.slab : noBytes; ; ) {
+    for (let room = wantsValue ? slabs.slab : noBytes; ;) {
       const isInSlab = room === slabs.slab
       const offset = isInSlab ? slabs.offset : 0
       let size: number

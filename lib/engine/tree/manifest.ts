@@ -199,7 +199,7 @@ function* stateSteps(edit: VersionEdit): Pausing<Version> {
 /** The edits of all readable lines of a damaged manifest, in order. */
 export function readableEdits(bytes: Buffer): VersionEdit[] {
   const edits: VersionEdit[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = bytes.indexOf(10, at)
     const line = atOnce(decodeLine(bytes.subarray(at, end < 0 ? bytes.length : end)))
     if (line !== undefined) edits.push(editOf(line))

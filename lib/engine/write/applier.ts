@@ -112,7 +112,7 @@ export class Applier {
 
   /** Applies the entries that follow the last applied entry, during a pause. */
   applyPaused(entries: readonly Applicable[]): void {
-    for (let at = 0; at < entries.length; ) {
+    for (let at = 0; at < entries.length;) {
       const slice = sliceFrom(entries, at)
       at += slice.length
       this.#checkGoingOn()
@@ -134,7 +134,7 @@ export class Applier {
   async #apply(all: readonly Applicable[], membership: unknown): Promise<void> {
     const { turn, observers } = this.#context
     const entries = (all[0]?.index ?? 0) > this.#ahead ? all : all.filter(({ index }) => index > this.#ahead)
-    for (let at = 0; at < entries.length; ) {
+    for (let at = 0; at < entries.length;) {
       const slice = sliceFrom(entries, at)
       at += slice.length
       // A long entry was received and written to the log in this same turn, so the event loop runs other work first.

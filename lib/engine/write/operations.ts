@@ -46,8 +46,7 @@ export type KeyOperation<Key, Value> =
 
 /** An operation in the space on which `batch` is called. */
 export type BatchOperation<Key, Value> =
-  | KeyOperation<Key, Value>
-  | { readonly type: 'deleteRange'; readonly range: RangeOptions<RangeKey<Key>> }
+  KeyOperation<Key, Value> | { readonly type: 'deleteRange'; readonly range: RangeOptions<RangeKey<Key>> }
 
 type AskedKey<Operation> = Operation extends { readonly keyEncoding: infer Asked extends KeyEncoding } ? Asked : never
 type AskedValue<Operation> = Operation extends { readonly valueEncoding: infer Asked extends ValueEncoding }

@@ -320,7 +320,7 @@ export class RecordWriter {
 
   /** Resolves when all records have been written and answered. */
   async idle(): Promise<void> {
-    for (let synced: Promise<void> | undefined; this.#pending.size > 0 || synced !== this.#lastSynced; ) {
+    for (let synced: Promise<void> | undefined; this.#pending.size > 0 || synced !== this.#lastSynced;) {
       synced = this.#lastSynced
       await Promise.allSettled([...this.#pending, synced])
     }

@@ -99,7 +99,7 @@ export class SweepPace {
     if (this.#isStepping) return
     const owedUnits = this.#endWrite()
     this.#isStepping = true
-    for (let hasStepped = true; hasStepped; ) {
+    for (let hasStepped = true; hasStepped;) {
       hasStepped = false
       for (const stepNow of this.#sweeps.values())
         if (this.isBehind && this.#pace.allowed < owedUnits && stepNow?.() === true) hasStepped = true

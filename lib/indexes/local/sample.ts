@@ -101,7 +101,7 @@ function keysOf(store: IndexStore, space: number): Set<string> {
   }
   const first = read(everything, false, firstKeys)
   const gaps = [[first, first === undefined ? undefined : read(beyond(everything, first, false), true, 2)]]
-  for (let left = probes; left > 0 && gaps.length > 0; ) {
+  for (let left = probes; left > 0 && gaps.length > 0;) {
     const [low, high] = gaps.shift() as (string | undefined)[]
     if (low === undefined || high === undefined) continue
     const middle = between(low, high)

@@ -265,7 +265,7 @@ export class IndexIterator<Key, Value> {
     const all = { where: condition, order: condition, eachTerm: true, reverse }
     try {
       let after: IndexPosition | undefined
-      for (let taken = 0; this.#left > 0; ) {
+      for (let taken = 0; this.#left > 0;) {
         const limit = Math.min(this.#left, Math.max(this.#wanted - this.#answer.length, taken))
         const { matches } = await reader.run(runQuery(reader, { ...all, after, limit }))
         const entries = await reader.run(decodeAll(reader, matches, this.#isLookup))

@@ -15,7 +15,7 @@ const limits = { entriesMax: 64, bytesMax: 2 ** 20 }
 /** Returns the records of the indexes of all spaces, including those by function. */
 export function recordsIn(source: Readable, system: number): IndexRecord[] {
   const records: IndexRecord[] = []
-  for (let rest: PageRange | undefined = rangeOfPrefix(bytesOf(recordPrefix)); rest !== undefined; ) {
+  for (let rest: PageRange | undefined = rangeOfPrefix(bytesOf(recordPrefix)); rest !== undefined;) {
     const page = source.page(system, rest, limits)
     for (const [key, value] of page.entries) records.push(recordOf(textOf(key), value))
     rest = page.rest

@@ -51,7 +51,7 @@ export const exactTerms: TermCoder = {
 
 /** Returns the position behind the next long float of a term or a bound, or -1. REQUIRES: a value begins at `from`. */
 function longFloatEnd(term: string, from = 0): number {
-  for (let at = from; at < term.length; ) {
+  for (let at = from; at < term.length;) {
     const tag = term.charCodeAt(at)
     if (tag === tags.string || tag === tags.bytes) at = term.indexOf('\0', at) + 1 || term.length
     else if (tag !== tags.number) at++

@@ -35,7 +35,7 @@ export const beginsWithNull = (term: string): boolean => term === nullTerm || te
 /** REQUIRES: it is a stored term. */
 export function isNullTerm(term: string): boolean {
   if (!term.includes(nullTerm)) return false
-  for (let at = 0; at < term.length; ) {
+  for (let at = 0; at < term.length;) {
     const tag = term[at]
     if (tag === nullTerm) return true
     if (tag === '\x40' || tag === '\x50') at = term.indexOf('\0', at) + 1 || term.length

@@ -130,7 +130,7 @@ function* withoutEntry(reader: QueryReader, { index }: Condition, prefix: string
   if (keys.length === 0) return lacking
   const space = reader.source.entriesOf(index.record.id)
   const span = prefixed(prefix, { start: keys[0] as string, end: `${keys.at(-1)}\0` })
-  for (let rest: PageRange | undefined = { ...rangeOf(span), values: false }; rest !== undefined; ) {
+  for (let rest: PageRange | undefined = { ...rangeOf(span), values: false }; rest !== undefined;) {
     const range: PageRange = rest
     const page: Page = yield* fetched(reader, () => reader.source.source.page(space, range, pageLimits))
     for (const [storedKey] of page.entries) lacking.delete(textOf(storedKey).slice(prefix.length))

@@ -96,7 +96,7 @@ function* complementOf({ reader, query }: Selection, condition: Condition): Step
 /** Visits the key of the document of each index entry in the spans. */
 function* visitKeys(reader: QueryReader, index: StoredIndex, spans: readonly Span[], visit: ValueVisitor): Steps<void> {
   for (const whole of spans)
-    for (let span: Span | undefined = whole; span !== undefined; ) span = yield* visitPart(reader, index, span, visit)
+    for (let span: Span | undefined = whole; span !== undefined;) span = yield* visitPart(reader, index, span, visit)
 }
 
 /** Visits the first entries of a span, and returns its rest. */

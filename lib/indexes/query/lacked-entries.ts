@@ -98,7 +98,7 @@ export function merged<Item>(a: readonly Item[], b: readonly Item[], precedes: (
 function positionOf(entries: readonly LackedEntry[], key: string | undefined): number {
   if (key === undefined) return entries.length
   let low = 0
-  for (let high = entries.length; low < high; ) {
+  for (let high = entries.length; low < high;) {
     const middle = (low + high) >>> 1
     if ((entries[middle] as LackedEntry).rank < key) low = middle + 1
     else high = middle

@@ -111,7 +111,7 @@ export function noteWastedReads({ reader, conjuncts, query }: Selection, wasted:
 function* ofExpiring(reader: QueryReader, index: StoredIndex): Steps<readonly LackedEntry[] | undefined> {
   const whole = prefixed(expiringTerm, everything)
   const collector = new LackedCollector(reader, index)
-  for (let span: Span | undefined = whole; span !== undefined; ) {
+  for (let span: Span | undefined = whole; span !== undefined;) {
     const page: IndexPage = yield* reader.page({ index, span, reverse: false, limit: 64, readsDocuments: false })
     if (page.entries.length > 0 && reader.isInTransaction) return undefined
     for (const [, key] of page.entries) yield* collector.add(key)

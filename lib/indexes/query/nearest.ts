@@ -101,7 +101,7 @@ class IndexedSearch {
     const candidates = this.#plans.candidatesOf(cover, false)
     topK.selection.reader.abandonPlan?.()
     topK.clear()
-    for (let hasMore = true; hasMore && !topK.isFinal; ) {
+    for (let hasMore = true; hasMore && !topK.isFinal;) {
       const { distanceMax } = topK
       // The list `earlier` of a candidate grows as further candidates are taken.
       const near: (Measured & { candidate: Candidate; earlier: number })[] = []

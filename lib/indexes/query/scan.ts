@@ -183,7 +183,7 @@ export class Merge implements Candidates {
 
   take(): Candidate | undefined {
     const terms = this.#terms
-    for (let isOver = false; !isOver && !this.#isAtEnd; ) {
+    for (let isOver = false; !isOver && !this.#isAtEnd;) {
       for (const term of terms) if (!this.#skip(term)) return undefined
       isOver = this.#selection.reader.spend(3 + (terms.length >>> 1))
       const key = this.#firstOf(this.#root) as string | undefined
@@ -272,7 +272,7 @@ export function* expand(reader: QueryReader, condition: Condition, termsMax: num
   if (!index.isComplete || reader.hasOwnWrites) return undefined
   const terms = new Set<string>()
   for (const whole of condition.spans) {
-    for (let span: Span | undefined = whole; span !== undefined && !isEmpty(span); ) {
+    for (let span: Span | undefined = whole; span !== undefined && !isEmpty(span);) {
       const page: IndexPage = yield* reader.page({
         index,
         span,

@@ -409,7 +409,7 @@ export class Derivation {
       if (holder !== undefined) visit(holder)
       return
     }
-    for (let rest: PageRange | undefined = rangeOf(prefixed(term, everything)); rest !== undefined; ) {
+    for (let rest: PageRange | undefined = rangeOf(prefixed(term, everything)); rest !== undefined;) {
       const page = this.#before.source.page(this.#before.entriesOf(index.record.id), rest, pageLimits)
       for (const [, holder] of page.entries) visit(textOf(holder))
       rest = page.rest

@@ -102,7 +102,7 @@ export class DocumentBuild {
   *#addAll(): Steps<void> {
     const { definition } = this.#step.index
     const counter = this.#counter
-    for (let attribute = definition.attributes[this.#position]; attribute !== undefined; ) {
+    for (let attribute = definition.attributes[this.#position]; attribute !== undefined;) {
       let terms: ReadonlySet<string>
       let value: Uint8Array
       let expiresAt: number | undefined

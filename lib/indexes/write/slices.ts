@@ -75,7 +75,7 @@ const pageCost = 40
 export function passStep({ source, space, range, visit }: Pass, counter: WorkCounter): string | undefined {
   let next: string | undefined
   try {
-    for (let rest = range; ; ) {
+    for (let rest = range; ;) {
       const page = source.page(space, rest, limits)
       for (const [keyBytes, value] of page.entries) {
         const key = textOf(keyBytes)
@@ -112,7 +112,7 @@ export function* wholePass(
   { source, space, range, visit }: Pass<Steps<unknown> | undefined>,
   counter: WorkCounter
 ): Steps<void> {
-  for (let rest: PageRange | undefined = range; rest !== undefined; ) {
+  for (let rest: PageRange | undefined = range; rest !== undefined;) {
     const asked: PageRange = rest
     const page = yield* retried(() => source.page(space, asked, limits))
     for (const [key, value] of page.entries) {

@@ -87,7 +87,7 @@ export class Regex {
   *test(text: Buffer, isWhole: boolean): Steps<boolean> {
     let states: State[] = []
     let previous = ''
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const byte = at < text.length ? (text[at] as number) : -1
       const length = byte < 0x80 ? 1 : byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4
       const next = byte < 0 ? '' : length === 1 ? String.fromCharCode(byte) : text.toString('utf8', at, at + length)

@@ -162,7 +162,7 @@ class Check {
   }
 
   async *#entries(store: LocalStore, space: number, range: PageRange): AsyncGenerator<readonly Pair[]> {
-    for (let rest: PageRange | undefined = range; rest !== undefined; ) {
+    for (let rest: PageRange | undefined = range; rest !== undefined;) {
       const asked: PageRange = { ...rest, values: false }
       const page = await this.#read(store, () => this.#workspace.page(space, asked, pageLimits), pageLimits.entriesMax)
       this.#advance(page.entries.length)
@@ -206,7 +206,7 @@ class Check {
       this.#read(store, () => isOwned(this.#components, this.#workspace, id))
     for await (const owners of this.#entries(store, systemSpace, allOwners))
       for (const [key] of owners) if ((await ownership(key.subarray(1))) === false) this.#orphans++
-    for (let range: PageRange | undefined = allSubkeys; range !== undefined; ) {
+    for (let range: PageRange | undefined = allSubkeys; range !== undefined;) {
       const asked: PageRange = { ...range, values: false }
       const { entries, rest } = await this.#read(store, () =>
         store.pageSubkeys(asked, { ...pageLimits, entriesMax: 1 })

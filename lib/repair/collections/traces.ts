@@ -19,7 +19,7 @@ export const tablesShowCollections = ({ levels }: Version): boolean => levels.fl
 export async function mayHaveCollections({ engine, tree, log, turn }: Components): Promise<boolean> {
   if (tablesShowCollections(tree.version)) return true
   const presence = new CollectionPresence()
-  for (let next = tree.version.flushed.index + 1; next <= log.state().index; ) {
+  for (let next = tree.version.flushed.index + 1; next <= log.state().index;) {
     const entries = entriesOf(callNative(() => native.readRecords(engine, next, limits.slicedBytes)))
     for (const { kind, payload } of entries) {
       if (kind !== 'batches') continue

@@ -257,7 +257,7 @@ export class Mirror {
 
   *#applyLog(index: number): Pausing<void> {
     const { engine, directory } = this.#context
-    for (let openedAt = -1; this.#index < index; ) {
+    for (let openedAt = -1; this.#index < index;) {
       if (this.#tail === undefined && openedAt < this.#index) {
         openedAt = this.#index
         this.#tail = this.#openTail()

@@ -68,7 +68,7 @@ export class PositionFile {
 
   #readWhole(): void {
     if (this.#tryToRead()) return
-    for (const endMs = timers.monotonicMs() + tornMsMax; timers.monotonicMs() < endMs; ) if (this.#tryToRead()) return
+    for (const endMs = timers.monotonicMs() + tornMsMax; timers.monotonicMs() < endMs;) if (this.#tryToRead()) return
     if (this.#tryToRead()) return
     const text = `The position of the owner is damaged (${this.#path} at 0). The next write replaces it.`
     throw new VarveError('VARVE_CORRUPTION', text, { file: this.#path, offset: 0 })

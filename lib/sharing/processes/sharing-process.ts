@@ -248,7 +248,7 @@ class SharingProcess implements AccessRules, MirrorUser {
   async #followInSlices(): Promise<boolean> {
     // Another open may have moved the mirror.
     if (!this.#mirror.begin() && !this.hasNewSystem) return false
-    for (let sinceMs = timers.monotonicMs(); this.#hasMirror && this.#mirror.step(); ) {
+    for (let sinceMs = timers.monotonicMs(); this.#hasMirror && this.#mirror.step();) {
       const prepared = this.#mirror.prepareStep()
       if (prepared === undefined && timers.monotonicMs() - sinceMs < sliceMs) continue
       await (prepared ?? new Promise<void>((resolve) => timers.nextTurn(resolve)))

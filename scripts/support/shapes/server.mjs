@@ -140,7 +140,7 @@ export class ShapeClient {
     const chunks = encode(requests())
     stall(true)
     const outcomes = Promise.all(times(crowdSize, () => exchange(this.#port, chunks)))
-    for (let before = -chunkBytes, read = 0; read - before >= chunkBytes; ) {
+    for (let before = -chunkBytes, read = 0; read - before >= chunkBytes;) {
       await sleep(300)
       before = read
       read = Number(/total_net_input_bytes:(\d+)/.exec(await this.#info('stats'))?.[1])

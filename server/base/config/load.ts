@@ -48,8 +48,7 @@ export interface Effective {
 }
 
 export type ConfigResult =
-  | ({ readonly ok: true } & Effective)
-  | { readonly ok: false; readonly faults: readonly string[] }
+  ({ readonly ok: true } & Effective) | { readonly ok: false; readonly faults: readonly string[] }
 
 export function loadConfig({
   file,

@@ -105,7 +105,7 @@ export class MemorySocket extends Duplex {
 
   #take(): Buffer {
     const parts: Buffer[] = []
-    for (let room = chunkBytes; room > 0 && this.#unsent.length > 0; ) {
+    for (let room = chunkBytes; room > 0 && this.#unsent.length > 0;) {
       const next = this.#unsent.pop() as Buffer
       if (next.length > room) this.#unsent.push(next.subarray(room))
       parts.push(next.subarray(0, room))

@@ -189,7 +189,7 @@ function* matching<Item>(
   for (const item of items) {
     const text = textOf(item)
     const position = beginning()
-    for (let isMatch: boolean | undefined; isMatch === undefined; ) {
+    for (let isMatch: boolean | undefined; isMatch === undefined;) {
       isMatch = advance(compiledFor(text), text, position, sliceUnits * stepsPerUnit)
       if (isMatch === true) found.push(item)
       if (position.steps < stepsPerUnit) continue

@@ -317,7 +317,7 @@ export class RespCodec implements Codec {
     // Requests with the same first argument share its Buffer, so later code knows by identity that they have one key.
     let key: Buffer | undefined
     let keyBytes = 0
-    for (let first = from, isSameKey = false; ; ) {
+    for (let first = from, isSameKey = false; ;) {
       const args = new Array<Buffer>(count - 1)
       if (isSameKey) args[0] = key as Buffer
       let at: number = first + headBytes + (isSameKey ? keyBytes : 0)

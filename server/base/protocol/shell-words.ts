@@ -2,8 +2,7 @@
 import { splitWords } from './inline.ts'
 
 export type Words =
-  | { readonly ok: true; readonly words: readonly Buffer[] }
-  | { readonly ok: false; readonly fault: string }
+  { readonly ok: true; readonly words: readonly Buffer[] } | { readonly ok: false; readonly fault: string }
 
 export const quoteFault = 'a quote is not closed, or no space follows it'
 

@@ -55,7 +55,7 @@ export class Decompression {
     const target = new DataView(output.buffer, output.byteOffset, length + surplusBytes)
     let at = this.#at | 0
     let end = this.#end | 0
-    for (const pauseAt = end + bytesPerStep; at < stored && end < pauseAt; ) {
+    for (const pauseAt = end + bytesPerStep; at < stored && end < pauseAt;) {
       const control = input[at++] as number
       if (control < 32) {
         const stop = at + control + 1

@@ -59,7 +59,7 @@ export class PendingEntries {
     const entries = this.#entries
     const isNext = this.#next < this.count && compareIds(entries, id, this.#next * entryBytes) === 0
     let low = isNext ? this.#next : 0
-    for (let high = isNext ? low : this.count; low < high; ) {
+    for (let high = isNext ? low : this.count; low < high;) {
       const middle = (low + high) >>> 1
       if (compareIds(entries, id, middle * entryBytes) < 0) low = middle + 1
       else high = middle

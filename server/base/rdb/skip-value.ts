@@ -86,7 +86,7 @@ function fieldNames(input: RdbInput): number {
   const form = input.length()
   if (form !== 0) return form === 1 ? strings(input, input.length()) : malformed('a template has an unknown form')
   let count = 0
-  for (const names = new Listpack(input.string()); names.pass() !== undefined; ) count++
+  for (const names = new Listpack(input.string()); names.pass() !== undefined;) count++
   return count
 }
 

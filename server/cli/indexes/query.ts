@@ -117,7 +117,7 @@ function parseCondition(text: string, keepsDigits = false): { index: string; ope
 
 async function printEntries(host: IndexHost, query: KeyQuery, flags: QueryFlags): Promise<void> {
   let cursor: string | undefined
-  for (let left = query.limit ?? Number.POSITIVE_INFINITY; left > 0; ) {
+  for (let left = query.limit ?? Number.POSITIVE_INFINITY; left > 0;) {
     const page = await host.page(
       { ...query, cursor, limit: Math.min(left, queryLimits.pageEntriesMax) },
       !flags.keysOnly

@@ -190,7 +190,7 @@ async function operate(
   change: ShardChange,
   flags: ChangeFlags
 ): Promise<PlannedMove[] | undefined> {
-  for (let moves: PlannedMove[] | undefined; ; ) {
+  for (let moves: PlannedMove[] | undefined; ;) {
     const operation = await cluster.change({ ...change, isDryRun: flags.dryRun === true, bytesPerSecond: flags.rate })
     if (operation === undefined) return moves
     moves = [...(moves ?? []), ...operation.moves]

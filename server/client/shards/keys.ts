@@ -21,7 +21,7 @@ const keylessLengths: Readonly<Record<string, number>> = { SYNC: 1, EPOCH: 2, DE
 /** The ranges that an APPLY deletes before it names a key, and that key. */
 export function startOfApply(args: Arguments): { ranges: Arguments[]; key: RequestArgument | undefined } {
   const ranges: Arguments[] = []
-  for (let at = 1; ; ) {
+  for (let at = 1; ;) {
     const word = wordOf(args[at])
     const length = keylessLengths[word]
     if (length === undefined) return { ranges, key: args[at + 1] }

@@ -84,7 +84,7 @@ export class SentinelHold {
     await readSockets()
     if (this.#concerned().length === 0) return
     let busy = this.#concerned().filter(isBusy)
-    for (let sinceMs = nowMs(); busy.length > 0 && nowMs() - sinceMs < pauseWaitMs + answerWaitMs; ) {
+    for (let sinceMs = nowMs(); busy.length > 0 && nowMs() - sinceMs < pauseWaitMs + answerWaitMs;) {
       await sleep(this.#context, pollMs)
       busy = busy.filter((one) => this.#concerns(one.caller) && isBusy(one))
       if (busy.some(isHeld)) sinceMs = nowMs()

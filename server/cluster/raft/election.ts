@@ -49,7 +49,7 @@ function mayCampaign(raft: Raft): boolean {
 
 function hasUnappliedMembership({ log }: Raft): boolean {
   const end = log.committed + 1
-  for (let first = log.applied + 1; first < end; ) {
+  for (let first = log.applied + 1; first < end;) {
     const entries = log.slice(first, end, scanBytes)
     // Entries that were truncated from the log are applied: a snapshot covers them, and its membership is in force.
     if (entries === undefined) return false

@@ -15,12 +15,7 @@ import type { Membership, MembershipChange, NodeId, PeerChange } from './types.t
 
 /** The reasons why a change is impossible. */
 export type ChangeFault =
-  | 'alreadyJoint'
-  | 'notJoint'
-  | 'simpleWhileJoint'
-  | 'noVotersToJoin'
-  | 'removesAllVoters'
-  | 'changesManyVoters'
+  'alreadyJoint' | 'notJoint' | 'simpleWhileJoint' | 'noVotersToJoin' | 'removesAllVoters' | 'changesManyVoters'
 
 export const faultSentences: Readonly<Record<ChangeFault, string>> = {
   alreadyJoint: 'the membership is joint already',

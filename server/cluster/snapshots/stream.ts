@@ -139,7 +139,7 @@ export class Chunks {
 
   async take(bytes: number): Promise<Buffer> {
     const parts: Uint8Array[] = []
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       const some = await this.some(left)
       parts.push(some)
       left -= some.length

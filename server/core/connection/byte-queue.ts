@@ -65,7 +65,7 @@ export class ByteQueue {
     const first = this.next(bytesMax, false)
     if (first === undefined || first.length === bytesMax || this.bytes === 0) return first
     const joined = Buffer.allocUnsafe(Math.min(bytesMax, first.length + this.bytes))
-    for (let at = first.copy(joined); at < joined.length; )
+    for (let at = first.copy(joined); at < joined.length;)
       at += this.next(joined.length - at, false)?.copy(joined, at) ?? 0
     return joined
   }

@@ -239,7 +239,7 @@ export class RequestReader {
     const firstBytes = this.#chunkBytes
     const chunks = [first]
     // The next chunk probably has as many requests as the last. One too many would need a wait of its own.
-    for (let last = count; this.requestCount + last <= countMax && this.#mayJoin(heldBytes); ) {
+    for (let last = count; this.requestCount + last <= countMax && this.#mayJoin(heldBytes);) {
       const before = this.requestCount
       chunks.push(this.#nextChunk(true, codec))
       last = this.requestCount - before

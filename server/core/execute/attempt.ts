@@ -116,7 +116,7 @@ class Attempt {
   run(onRun?: (run: JobRun) => void): Attempted {
     const runs = this.#runs
     const { savepoint: start } = this.#saves[0] as Saved
-    for (let isSaved = false; !isSaved; ) {
+    for (let isSaved = false; !isSaved;) {
       try {
         for (; this.#at < runs.length; this.#at++) {
           const run = runs[this.#at] as JobRun

@@ -366,7 +366,7 @@ export class Execution {
    * CacheMiss or `tooLong` is thrown at its `yield`, so that it can clean up.
    */
   finish<Result>(steps: Steps<Result>): Result {
-    for (let step = steps.next(); ; ) {
+    for (let step = steps.next(); ;) {
       if (step.done === true) return step.value
       const awaited = step.value
       if (awaited === undefined && this.#nextSlice()) step = steps.next()

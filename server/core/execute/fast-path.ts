@@ -147,7 +147,7 @@ function lookUp(
   copy(target, 0, bytes.length, bytes, 0)
   if (askers.length === 1) return [{ kind: 'encoded', bytes, count: answered }]
   const { buffer, byteOffset } = bytes
-  for (let first = 0, start = 0; first < answered; ) {
+  for (let first = 0, start = 0; first < answered;) {
     const { burst } = askers[replies.length] as Asker
     const count = Math.min(burst.count - burst.from, answered - first)
     first += count

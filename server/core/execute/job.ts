@@ -424,7 +424,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
 
   /** Moves from state to state until there are replies. Rejects with an error that no state cures. */
   async #overcome(first: unknown): Promise<Reply[]> {
-    for (let obstacle = first; ; ) {
+    for (let obstacle = first; ;) {
       this.#state = this.#stateAfter(obstacle)
       if (this.#state === 'answered') throw obstacle
       try {

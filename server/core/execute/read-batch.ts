@@ -36,7 +36,7 @@ export const readAlone = (job: ReadJob): Outcome => read([job], job.caller.reads
 /** After a few milliseconds of work, the other jobs wait for the next turn. That also bounds the memory of the replies. */
 function runBatch(all: readonly Reading[], reads: Reads, from = 0): void {
   let at = from
-  for (let left = shortUnitsMax; at < all.length && left > 0; ) {
+  for (let left = shortUnitsMax; at < all.length && left > 0;) {
     const jobs = sharingJobs((distance) => all[at + distance]?.job)
     let sinceMs = performance.now()
     const { outcomes, units } = read(jobs, reads, left, ({ job }) => {

@@ -124,7 +124,7 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
   if (execution.mode === 'locked') longStreaks.delete(invocation.script)
   const script = caller.server.scripts.lua.runLong(caller.user, invocation)
   try {
-    for (let step = script.next(), sliceEndMs = performance.now() + sliceMs; ; ) {
+    for (let step = script.next(), sliceEndMs = performance.now() + sliceMs; ;) {
       const request = step.value
       let reply: Reply | undefined
       if (step.done === true) {

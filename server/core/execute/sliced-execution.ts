@@ -297,7 +297,7 @@ export class SlicedExecution {
       if (this.#isPartlyStored) throw new Error('The request was interrupted. A part of it is written; check the keys.')
       return begin()
     }) as Steps<Reply[]>
-    for (let step = steps.next(); ; ) {
+    for (let step = steps.next(); ;) {
       if (step.done === true) {
         this.#supervision?.signal.throwIfAborted()
         this.#supervision?.end()

@@ -114,7 +114,7 @@ export class LuaThread {
   *#answer(batch: Buffer[]): Steps<void> {
     const replies: Buffer[] = []
     let rightCount = 0
-    for (let at = 0; at < batch.length && replies.length === 0 && !this.isStopped; ) {
+    for (let at = 0; at < batch.length && replies.length === 0 && !this.isStopped;) {
       const head = batch[at++] as Buffer
       const version = head[0] as Version
       const words = batch.slice(at, at + head.readUInt16LE(1))

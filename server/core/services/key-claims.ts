@@ -52,7 +52,7 @@ export class KeyClaims {
   whenReached(phase: Phase, last: number): Promise<void> | undefined {
     const claims = this.#claims
     let end = this.#first[phase]
-    for (let high = claims.length; end < high; ) {
+    for (let high = claims.length; end < high;) {
       const middle = (end + high) >>> 1
       if ((claims[middle] as Claim).number <= last) end = middle + 1
       else high = middle

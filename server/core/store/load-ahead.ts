@@ -79,7 +79,7 @@ export function pagesOf(database: number, key: Key): Probe {
   return (source, counter) => {
     const head = largeHeadOf(source, database, key)
     if (head === undefined || sizeOf(head) > elementsMax) return
-    for (rest ??= allSubkeysOf(idOf(head) as Buffer); rest !== undefined && bytesLeft > 0; ) {
+    for (rest ??= allSubkeysOf(idOf(head) as Buffer); rest !== undefined && bytesLeft > 0;) {
       const page = source.page(systemDatabase, { ...rest, values: false }, pageMax)
       for (const [key] of page.entries) bytesLeft -= key.length
       counter.units += probeUnits + page.entries.length

@@ -104,7 +104,7 @@ export class PinnedDatabase implements Pinned {
     return this.#read(async (source) => {
       const entries: Pair[] = []
       let bytes = 0
-      for (let rest: PageRange | undefined = range; rest && entries.length < entriesMax && bytes < bytesMax; ) {
+      for (let rest: PageRange | undefined = range; rest && entries.length < entriesMax && bytes < bytesMax;) {
         const part: PageRange = rest
         const left: PageLimits = { entriesMax: entriesMax - entries.length, bytesMax: bytesMax - bytes }
         const page: Page = await fetched(source, () => source.page(database, part, left))

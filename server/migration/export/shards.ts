@@ -59,7 +59,7 @@ async function* mergedPages(
   limit: number
 ): AsyncGenerator<readonly PageEntry[]> {
   let readers = sources.map((source) => ({ pages: source[Symbol.asyncIterator](), held: [] as PageEntry[] }))
-  for (let left = limit; left > 0; ) {
+  for (let left = limit; left > 0;) {
     await Promise.all(
       readers.map(async ({ pages, held }) => {
         while (held.length === 0) {

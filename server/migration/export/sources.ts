@@ -54,14 +54,14 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
   const source: Source = db.source({ idOf, snapshot: db.snapshot(), mode: 'blocking' })
   const store = collectionsIn(source, 0)
   async function* portions(collection: Collection<unknown>) {
-    for (let cursor: number | undefined; cursor !== 0; ) {
+    for (let cursor: number | undefined; cursor !== 0;) {
       const portion = await inTurns(portionOf(collection, cursor ?? 0))
       yield portion.elements
       cursor = portion.cursor
     }
   }
   async function* encoded(collection: Collection<unknown>, framing: Framing) {
-    for (const encoding = new Encoding(collection, framing); !encoding.isDone; ) yield* await inTurns(encoding.next())
+    for (const encoding = new Encoding(collection, framing); !encoding.isDone;) yield* await inTurns(encoding.next())
   }
   const record = await recordIn(db)
   const owned = record && maskOf(slotsIn(record.owned))
@@ -86,7 +86,7 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
   }
   return async function* ({ from, to, limit }) {
     let rest: PageRange | undefined = { gte: from, ...(to.length === 0 ? {} : { lt: to }), collections: true }
-    for (let left = limit; rest !== undefined && left > 0; ) {
+    for (let left = limit; rest !== undefined && left > 0;) {
       const part: PageRange = rest
       const limits = { ...pageLimits, entriesMax: Math.min(left, pageLimits.entriesMax) }
       const page: Page = await inTurns(fetched(store, () => source.page(0, part, limits)))

@@ -93,7 +93,7 @@ export class CsvParser {
     const found = text.indexOf(this.#lineEnd, from)
     if (found === -1 && !isEnd) return incomplete
     let lineEnd = found === -1 ? text.length : found
-    for (let at = from; ; ) {
+    for (let at = from; ;) {
       const quote = this.#opening(at, lineEnd)
       if (quote !== undefined) {
         const end = this.#quotedCell(quote + 1, isEnd)

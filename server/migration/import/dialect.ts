@@ -80,7 +80,7 @@ function firstRows(text: string, format: CsvFormat, firstLine: number): readonly
   const rows: Row[] = []
   const lineEnd = format.endsWithCr === true ? '\r' : '\n'
   try {
-    for (let at = 0; at < text.length && rows.length < probedRowsMax; ) {
+    for (let at = 0; at < text.length && rows.length < probedRowsMax;) {
       const end = text.indexOf(lineEnd, at)
       const next = end === -1 ? text.length : end + 1
       for (const row of parser.push(text.slice(at, next))) rows.push(row)

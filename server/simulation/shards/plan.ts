@@ -38,14 +38,7 @@ export const shardFaultKinds = [
 
 export type ShardFaultKind = (typeof shardFaultKinds)[number]
 export type WorkloadName =
-  | 'registers'
-  | 'counters'
-  | 'locks'
-  | 'stock'
-  | 'transactions'
-  | 'collections'
-  | 'queues'
-  | 'fields'
+  'registers' | 'counters' | 'locks' | 'stock' | 'transactions' | 'collections' | 'queues' | 'fields'
 
 export interface ShardClass {
   readonly name: string

@@ -80,7 +80,7 @@ export const timedFieldsIn = (items: readonly ReplyValue[]): readonly AnyElement
 
 function streamElementsIn(words: readonly Buffer[]): StreamElement[] {
   const elements: StreamElement[] = []
-  for (let at = 0; at < words.length; ) {
+  for (let at = 0; at < words.length;) {
     const found = elementAt(words, at)
     if (typeof found === 'string') throw exit(exitCodes.failed, `The reply of the server is no stream: ${found}.`)
     elements.push(found[0])

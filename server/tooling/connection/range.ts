@@ -112,7 +112,7 @@ function collectionIn(
 
 /** Yields the replies of ELEMENTS without their cursors. */
 async function* portionsAt(wire: Wire, key: Buffer, ...options: string[]): AsyncGenerator<readonly ReplyValue[]> {
-  for (let cursor: number | undefined; cursor !== 0; ) {
+  for (let cursor: number | undefined; cursor !== 0;) {
     const [next, ...rest] = itemsIn(await wire.call('ELEMENTS', key, cursor ?? 0, ...options))
     yield rest
     cursor = Number(next)

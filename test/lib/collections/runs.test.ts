@@ -28,7 +28,7 @@ it.each([0, 40, 400])('keeps a tree with members of up to %i bytes like a sorted
     const change = (at: number) =>
       isRemoving ? tree.removeRun(items, at, positionAfter) : tree.insertRun(items, at, positionAfter)
     if (isAtFront) retried(() => tree.step(() => tree.extend(items, 'front')))
-    else for (let at = 0; at < items.length; ) at += retried(() => tree.step(() => change(at)))
+    else for (let at = 0; at < items.length;) at += retried(() => tree.step(() => change(at)))
     for (const score of scores) model[isRemoving ? 'delete' : 'add'](score)
     tree.pages.write(0)
     state = { isPacked: tree.isPacked, content: tree.content, size: tree.size, nextPage: tree.pages.next }

@@ -178,7 +178,7 @@ test.each([0, 1, 100])(
     )
     const [terms, sink] = [new SweptTerms(), { put: vi.fn(), del: vi.fn(), deleteRange: vi.fn() }]
     let [pauses, computations] = [0, 0]
-    for (let start: string | undefined = ''; start !== undefined; ) {
+    for (let start: string | undefined = ''; start !== undefined;) {
       sliced.mockClear()
       const next: string | undefined = sweepEntries(
         live,

@@ -13,7 +13,7 @@ test('the log kept for other members takes at most an eighth of a small disk', a
   let member = await enter(machine)
   let index = 0
   const overwrite = async (bytes: number): Promise<void> => {
-    for (const end = index + bytes / 3000; index < end; ) {
+    for (const end = index + bytes / 3000; index < end;) {
       const entries = Array.from({ length: 20 }, () => at(++index, 1, put(`k${index % 10}`, 'v'.repeat(3000))))
       member.keepFrom(1)
       member.log.append(entries)

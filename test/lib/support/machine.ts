@@ -119,7 +119,7 @@ export class Machine {
     }
     work.then(note, note)
     let timers = 0
-    for (let idle = 0; !over; ) {
+    for (let idle = 0; !over;) {
       if (await this.advance()) idle = 0
       else if (!over && ++idle > 2 && time !== undefined && time.timerCount > 0) {
         if (++timers > timersMax) throw new Waits(`It still waits after ${timers} timers.`)

@@ -13,7 +13,7 @@ export interface Exchange {
 /** The lines of the aggregates in a reply, and its other values, each with all its bytes. */
 export function partsOf(reply: string): { heads: string[]; values: string[] } {
   const [heads, values]: [string[], string[]] = [[], []]
-  for (let at = 0; at < reply.length; ) {
+  for (let at = 0; at < reply.length;) {
     const kind = reply[at] as string
     let end = reply.indexOf('\r\n', at) + 2
     if (kind === '$' && reply[at + 1] !== '-') end += Number(reply.slice(at + 1, end - 2)) + 2

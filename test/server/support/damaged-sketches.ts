@@ -3,7 +3,7 @@ import type { Random } from './random.ts'
 
 function sparseRuns(random: Random): number[] {
   const codes: number[] = []
-  for (let left = 2 ** 14; left > 0; ) {
+  for (let left = 2 ** 14; left > 0;) {
     const kind = random.below(8)
     const length = 1 + random.below(Math.min(left, kind < 5 ? 4 : kind < 7 ? 64 : 2_000))
     if (kind < 5) codes.push(0x80 | (random.below(random.pick([2, 32])) << 2) | (length - 1))

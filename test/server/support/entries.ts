@@ -69,7 +69,7 @@ export class Entries {
 function singleWritesOf(write: Write): Exclude<Write, { type: 'run' }>[] {
   if (write.type !== 'run') return [write]
   const writes: Exclude<Write, { type: 'run' }>[] = []
-  for (let at = 0; at < write.run.bytes; ) {
+  for (let at = 0; at < write.run.bytes;) {
     const found = writeIn(write, at)
     writes.push(found.write)
     at = found.next

@@ -17,7 +17,7 @@ export function randomOf(seed: number): Random {
 /** Splits bytes into fragments of random lengths. */
 export function fragments(bytes: Buffer, random: Random, lengthMax: number): Buffer[] {
   const pieces: Buffer[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = Math.min(at + 1 + random.below(lengthMax), bytes.length)
     pieces.push(bytes.subarray(at, end))
     at = end

@@ -202,7 +202,7 @@ describe('full disks', () => {
     const { id } = (await start(3, { engine })).raftStatus
     await fill(id)
     await members.until(() => members.leader !== undefined && members.leader.id !== id)
-    for (let done = 0; done < 200; ) if ((await write()) === 'done') done++
+    for (let done = 0; done < 200;) if ((await write()) === 'done') done++
     expect(memberOf(id).log.lastIndex).toBeLessThan(100)
     await expectHealed()
   })

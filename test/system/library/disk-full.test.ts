@@ -186,7 +186,7 @@ test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSyst
 /** Writes a file until the disk is full. */
 function fillWith(path: string): void {
   const file = openSync(path, 'w')
-  for (let bytes = 1 << 20; bytes >= 4096; ) {
+  for (let bytes = 1 << 20; bytes >= 4096;) {
     try {
       writeSync(file, Buffer.alloc(bytes, 'f'))
       fdatasyncSync(file)

@@ -18,7 +18,7 @@ async function load(cluster: ClusterProcesses, ms: number): Promise<number> {
   await using wire = await connect(await cluster.leader())
   await expect(wire.call('INCR', 'seed')).rejects.toThrow()
   let count = 0
-  for (const endMs = performance.now() + ms; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + ms; performance.now() < endMs;) {
     const pairs = Array.from({ length: 20 }, () => [
       wire.call('SET', `key${count++ % 100_000}`, 'x'.repeat(100)),
       wire.call('GET', 'seed')
@@ -48,7 +48,7 @@ describe.runIf(skipUnless(...needsPrometheus))('under load', () => {
     const prometheus = await Prometheus.start(httpPorts, 'as deployed')
     const rounds: number[] = []
     // A round can fail if the machine stalls. The alerts are then still judged.
-    for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs; )
+    for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs;)
       rounds.push(await load(cluster, 5_000).catch(() => 0))
     const requests = rounds.reduce((sum, count) => sum + count)
     const failedRounds = rounds.filter((count) => count === 0).length

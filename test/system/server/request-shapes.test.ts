@@ -116,7 +116,7 @@ describe.runIf(skipUnless('crowds', canStall, 'needs Linux and cc'))('crowds', (
 test('a program survives each shape of the library', async () => {
   const names = Object.keys(libraryShapes).filter((name) => isChosen(name, shortLibraryNames))
   const failures: string[] = []
-  for (let rest = names; rest.length > 0; ) {
+  for (let rest = names; rest.length > 0;) {
     const { code, stdout, stderr } = await runNode([
       heapFlag,
       'test/system/server/support/library-shapes.mjs',

@@ -100,7 +100,7 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     const moved = varve(['shards', 'rebalance', ...on()]).finally(() => {
       isMoving = false
     })
-    for (let n = 0; isMoving; ) {
+    for (let n = 0; isMoving;) {
       const commands = ['SELECT 2']
       for (let i = 0; i < 20; i++, n++) {
         for (const { key, elements } of lists) commands.push(`RPUSH ${key} ${elements.push(String(n)) - 1}`)

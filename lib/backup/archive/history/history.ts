@@ -52,7 +52,7 @@ export class RestoredHistory {
     const first = Math.max(1, span.bases[0]?.id ?? 1, Math.min(base.id, lastNumber - count))
     const listed = await chain.listExpected(first, lastNumber)
     let at = listed.length
-    for (let bytes = 0; at > 0 && bytes < this.#segments.bytesMax; ) {
+    for (let bytes = 0; at > 0 && bytes < this.#segments.bytesMax;) {
       bytes += Math.max(0, (listed[--at]?.bytes ?? 0) - overheadBytes)
     }
     this.#last = undefined

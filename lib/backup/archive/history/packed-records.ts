@@ -18,7 +18,7 @@ const sliceBytes = 32 << 10
 /** REQUIRES: the contents come from `contentsOf`, which checks them. */
 export async function* recordsOf(contents: Buffer): AsyncGenerator<PackedRecord> {
   const numberAt = (at: number): number => Number(contents.readBigUInt64LE(at))
-  for (let at = 0, pauseAt = sliceBytes; at < contents.length; ) {
+  for (let at = 0, pauseAt = sliceBytes; at < contents.length;) {
     if (at >= pauseAt) {
       pauseAt = at + sliceBytes
       await new Promise<void>((resolve) => timers.nextTurn(resolve))

@@ -98,7 +98,7 @@ export class Chain {
       if (++count === countMax) break
     }
     if (count < countMax) return
-    for (let isFull = true; isFull; ) {
+    for (let isFull = true; isFull;) {
       const length = Math.min(requestsMax, Math.ceil(count / pageObjects / 2))
       const starts = Array.from({ length }, (_, at) => next + at * pageObjects)
       const pageAt = (start: number) =>
@@ -252,7 +252,7 @@ export class Chain {
   /** The stretches up to this log object, the newest first. */
   async *stretches(number: number): AsyncGenerator<Stretch> {
     const first = (await this.firstNumber()) ?? 1
-    for (let lastNumber = number; lastNumber >= first; ) {
+    for (let lastNumber = number; lastNumber >= first;) {
       const link = await this.#lastReadable(lastNumber, Math.max(first, lastNumber - damagedMax))
       yield { link, lastNumber }
       lastNumber = link.stretch.number - 1

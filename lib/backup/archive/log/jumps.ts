@@ -34,7 +34,7 @@ export function worthKeeping<One extends Step>(jumps: readonly One[]): One[] {
 /** The jumps up to a log object, the oldest first. Those of pruned log objects may be missing. */
 export async function jumpsUpTo(chain: Chain, { clock }: LogObjectHeader): Promise<Jump[]> {
   const jumps = [...(clock?.jumps ?? [])]
-  for (let earlier = clock?.earlier ?? 0; earlier > 0 && (await chain.has(earlier)); ) {
+  for (let earlier = clock?.earlier ?? 0; earlier > 0 && (await chain.has(earlier));) {
     const { link } = await chain.read(earlier)
     jumps.unshift(...(link.clock?.jumps ?? []))
     earlier = link.clock?.earlier ?? 0

@@ -271,7 +271,7 @@ export class Archiver {
   async #run(): Promise<void> {
     const { local, keyring, source, settings } = this.#context
     const keys = { keyring, disk: source.disk }
-    for (let quiet = { index: -1, sinceMs: 0 }; !this.#isClosed; ) {
+    for (let quiet = { index: -1, sinceMs: 0 }; !this.#isClosed;) {
       const { signal } = this.#role
       if (local.end.index !== quiet.index) quiet = { index: local.end.index, sinceMs: timers.monotonicMs() }
       this.#round++

@@ -130,7 +130,7 @@ export class S3Client {
   async #repeat<Result>(request: S3Request<Result>, call: Call): Promise<Result> {
     const { signal, attempts, outage } = call
     let failingMs = 0
-    for (let failures = 0, corrections = 0; ; ) {
+    for (let failures = 0, corrections = 0; ;) {
       const { outcome, ms } = await this.#attemptWithinLimit(request, call, failures > 0)
       if (outcome.kind === 'done') return outcome.result
       if (outcome.kind === 'corrected' && corrections++ < correctionsMax) continue

@@ -123,7 +123,7 @@ function includesOneOf(numbers: readonly number[]): (range: Range) => boolean {
   const sorted = numbers.toSorted((a, b) => a - b)
   return ({ first, last }) => {
     let low = 0
-    for (let high = sorted.length; low < high; ) {
+    for (let high = sorted.length; low < high;) {
       const middle = (low + high) >>> 1
       if ((sorted[middle] as number) < first) low = middle + 1
       else high = middle

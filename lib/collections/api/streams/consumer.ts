@@ -200,7 +200,7 @@ export class Consumer<Fields extends object = Record<string, string>> {
   ): Promise<StreamEntry<Fields>[]> {
     const limit = this.#handle.limit(given)
     let rows: readonly Row[] = []
-    for (let after: string | undefined = start; after !== undefined && rows.length < limit; ) {
+    for (let after: string | undefined = start; after !== undefined && rows.length < limit;) {
       const page: Page = await pageAfter(after, limit - rows.length)
       rows = rows.concat(page.rows)
       after = page.after

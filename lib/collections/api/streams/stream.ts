@@ -184,7 +184,7 @@ export class Stream<Fields extends object = Record<string, string>> {
   async *#pages(start: Promise<string>, signal: AbortSignal): AsyncGenerator<readonly Row[], never> {
     const limit = this.#handle.limit()
     const options = { waitMs: Number.POSITIVE_INFINITY, signal }
-    for (let after = await start; ; ) {
+    for (let after = await start; ;) {
       const rows = (await this.#readAfter({ after, limit }, options)) ?? []
       after = rows.at(-1)?.[0] ?? after
       yield rows

@@ -289,7 +289,7 @@ export function* copyOf(source: Bitmap, store: CollectionStore, key: Uint8Array)
   const target = new Bitmap(store, key, undefined)
   announce(store, source.storedBytes / bitmapPageBytes)
   yield* target.prepare(source.length, true)
-  for (let at = 0; at < source.length; ) {
+  for (let at = 0; at < source.length;) {
     const { segments, end } = yield* fetched(source.store, () => source.stretch(at, source.length))
     for (const segment of segments) yield* target.fill(segment.at, segment.bytes)
     at = end

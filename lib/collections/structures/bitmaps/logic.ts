@@ -104,7 +104,7 @@ function* combine(operator: Operator, operands: readonly Bitmap[], target: Bitma
   const other = newWindow(Math.min(length, windowBytes))
   // Before these positions the operands have only zeros.
   const nexts = operands.map(() => 0)
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const result = newWindow(other.length)
     const repeated = operator === 'ONE' ? new Int32Array(other.length / 4) : undefined
     let next = operator === 'AND' ? 0 : length

@@ -179,7 +179,7 @@ export function* claimIdle(
   const entries = group.stream.finder()
   let left = countMax
   let attempts = attemptsPerClaim * countMax
-  for (let first = from; ; ) {
+  for (let first = from; ;) {
     const claimed: Delivered[] = []
     const deleted: StreamId[] = []
     let next: StreamId | undefined

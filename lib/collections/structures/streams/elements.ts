@@ -32,8 +32,7 @@ export type ElementOf<Kind extends keyof Forms> = { readonly kind: Kind } & {
 }
 
 export type StreamElement =
-  | ({ readonly kind: 'entry' } & StreamEntry)
-  | { [Kind in keyof Forms]: ElementOf<Kind> }[keyof Forms]
+  ({ readonly kind: 'entry' } & StreamEntry) | { [Kind in keyof Forms]: ElementOf<Kind> }[keyof Forms]
 
 const forms: ReadonlyMap<string, readonly (readonly [name: string, ValueKind])[]> = new Map(
   Object.entries(streamForms).map(([kind, form]) => [kind, Object.entries(form)])

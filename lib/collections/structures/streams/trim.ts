@@ -77,7 +77,7 @@ function* removeByPolicy(stream: StoredStream, excess: number, { keep, policy }:
   let removed = 0
   let stored = 0
   // `seen` and `end` are ranks from before the first removal.
-  for (let seen = from; seen < end && removed < excess; ) {
+  for (let seen = from; seen < end && removed < excess;) {
     if (removed - stored >= batchEntriesMax) {
       yield* stream.saveInSlices()
       yield* store.flush()

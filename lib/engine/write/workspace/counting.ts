@@ -37,7 +37,7 @@ export function* countRanges(
     for (const range of ranges) count += (await source.count?.(space, range)) as number
   }, true)
   const keys = [...written.values()]
-  for (let at = 0; at < keys.length; ) {
+  for (let at = 0; at < keys.length;) {
     const key = keys[at] as Buffer
     try {
       count += Number(top.get(topSpace, key, false) !== undefined) - Number(source.get(space, key, false) !== undefined)

@@ -118,7 +118,7 @@ export class EntryRun implements EncodedOperations {
     run.#sharesSlots = this.#sharesSlots = true
     run.#buffer = Buffer.allocUnsafeSlow(bytes)
     run.#buffer.set(this.encoded)
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const kind = this.#buffer[at]
       at = this.#varintAt(at + 1) + this.#at
       if (kind === kindPutExpiring)

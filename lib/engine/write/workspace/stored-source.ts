@@ -383,7 +383,7 @@ export class StoredSource implements Source {
   /** Undefined if not even one entry can be read without waiting. */
   #fill(reader: PageReader<[Buffer, Buffer | undefined]>, range: PageRange, limits: PageLimits): Page | undefined {
     const entries: Pair[] = []
-    for (let bytes = 0; entries.length < limits.entriesMax && bytes < limits.bytesMax; ) {
+    for (let bytes = 0; entries.length < limits.entriesMax && bytes < limits.bytesMax;) {
       if (reader.isAtEnd) return { entries, rest: undefined }
       if (!reader.hasItem && !reader.read(this.#tier)) break
       for (const entry of reader.takeSome(limits.entriesMax - entries.length)) {

@@ -162,7 +162,7 @@ export class WriteSet {
       this.add(write)
       return
     }
-    for (let at = 0; at < write.run.bytes; ) {
+    for (let at = 0; at < write.run.bytes;) {
       const found = writeIn(write, at)
       this.add(found.write)
       at = found.next
@@ -328,7 +328,7 @@ export class WriteSet {
       this.#ranges = []
       this.replacedBytes = 0
     }
-    for (const index = this.#index; index !== undefined && index.count > count; )
+    for (const index = this.#index; index !== undefined && index.count > count;)
       this.replacedBytes -= this.#mergedBytesAt(index.pop())
     while ((this.#ranges.at(-1) ?? none) >= count) this.#ranges.pop()
     while ((this.#runs.at(-1) ?? none) >= count) this.#runs.pop()

@@ -4,15 +4,7 @@ const examplesMax = 3
 
 /** docs/cluster/shards.md explains each of them. */
 export type Obstacle =
-  | 'slots'
-  | 'undeclared'
-  | 'noCluster'
-  | 'noEpoch'
-  | 'sequence'
-  | 'sentinel'
-  | 'notAlone'
-  | 'oneShard'
-  | 'divided'
+  'slots' | 'undeclared' | 'noCluster' | 'noEpoch' | 'sequence' | 'sentinel' | 'notAlone' | 'oneShard' | 'divided'
 
 export interface CrossSlotCount {
   readonly command: string

@@ -60,7 +60,7 @@ export const within = (ranges: readonly OwnedRange[], slots: Slots): OwnedRange[
 
 /** The range that contains a slot, among ranges in ascending order. */
 export function rangeOf(ranges: readonly OwnedRange[], slot: number): OwnedRange | undefined {
-  for (let low = 0, high = ranges.length; low < high; ) {
+  for (let low = 0, high = ranges.length; low < high;) {
     const middle = (low + high) >>> 1
     const range = ranges[middle] as OwnedRange
     if (slot < range.first) high = middle

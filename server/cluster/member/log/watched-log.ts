@@ -33,7 +33,7 @@ export class MemberWatchedLog implements WatchedLog {
 
   async replay(since: LogIndex, last: LogIndex, to: Watches): Promise<void> {
     // Another leader may have cut off the end of the log. The entries that replace it are reported when they are applied.
-    for (let next = since + 1; next <= Math.min(last, this.last); ) {
+    for (let next = since + 1; next <= Math.min(last, this.last);) {
       const entries = this.#log.entries(next, Math.min(last, this.last) + 1, sliceBytes) ?? []
       if (entries.length === 0) return to.reset()
       if (entries.some(isLong)) await eachPart(entries, (entry) => this.report([entry], to))

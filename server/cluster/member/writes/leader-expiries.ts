@@ -77,7 +77,7 @@ export class LeaderExpiries {
     this.#cursor ??= new Cursor(history, Math.max(Number((await system.get(positionKey)) ?? 0), history.start))
     // No feed shows the entries of an index.
     const indexIds = this.#context.indexes.appliedIds()
-    for (const cursor = this.#cursor; cursor.sequence < sequence && !cursor.isAtEnd; ) {
+    for (const cursor = this.#cursor; cursor.sequence < sequence && !cursor.isAtEnd;) {
       history.context.checkOpen()
       const slice = [...cursor.take(), ...cursor.take()].filter(
         (one) => changesSchedule(one) && !indexIds.includes(one.operation.space)

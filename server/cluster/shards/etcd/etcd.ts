@@ -28,8 +28,7 @@ export type EtcdEvent = EtcdEntry & { readonly isDeleted: boolean }
 export type Condition = { readonly key: string } & ({ readonly lease: string } | { readonly revision: number })
 
 export type EtcdWrite =
-  | { readonly put: string; readonly value: unknown; readonly lease?: string }
-  | { readonly deletePrefix: string }
+  { readonly put: string; readonly value: unknown; readonly lease?: string } | { readonly deletePrefix: string }
 
 const decode = (base64: unknown): string => Buffer.from(String(base64 ?? ''), 'base64').toString()
 const encode = (text: string): string => Buffer.from(text).toString('base64')

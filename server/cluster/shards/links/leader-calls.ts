@@ -133,7 +133,7 @@ export class LeaderCalls implements ShardCalls {
     const placeOf = ({ name, peer }: ShardMember): string => `${name} ${peer}`
     const untried = (members: readonly ShardMember[]) => members.find((one) => !tried.has(placeOf(one)))
     let cause: string | undefined
-    for (let member = this.#firstOf(shard); member !== undefined && tried.size < attemptsMax; ) {
+    for (let member = this.#firstOf(shard); member !== undefined && tried.size < attemptsMax;) {
       tried.add(placeOf(member))
       try {
         const answer = await this.#ask({ shardId, member, kind }, shard, request, syncMs)

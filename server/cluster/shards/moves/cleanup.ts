@@ -94,7 +94,7 @@ export class Cleanup {
     const task = this.#task
     const { entries, rest } = await this.#readPage()
     const keys = entries.map(([key]) => key).filter((key) => this.#mask[slotOf(key)] === 1)
-    for (let done = 0; done < keys.length && !task.isOver; ) done += await this.#deleteFirst(keys.slice(done))
+    for (let done = 0; done < keys.length && !task.isOver;) done += await this.#deleteFirst(keys.slice(done))
     this.#from = rest?.gte
     if (rest === undefined) this.#space++
     this.#scanned += entries.length

@@ -85,7 +85,7 @@ export class MoveTask {
 
   /** Repeats the step until the task is over. After a failure it backs off, but it never gives up. */
   async repeat(step: () => Promise<unknown>): Promise<void> {
-    for (let failures = 0; !this.isOver; ) {
+    for (let failures = 0; !this.isOver;) {
       try {
         await step()
         this.obstacle = undefined

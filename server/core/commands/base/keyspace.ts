@@ -214,7 +214,7 @@ export function* eachKey(
   keys: readonly Buffer[],
   visit: (key: Buffer, index: number) => void
 ): Steps<void> {
-  for (let i = 0, loadedEnd = 0; i < keys.length; ) {
+  for (let i = 0, loadedEnd = 0; i < keys.length;) {
     try {
       visit(keys[i] as Buffer, i)
       db.forget()
@@ -261,7 +261,7 @@ export const pageOf = (db: Keyspace, range: PageRange): Steps<Page> =>
 /** Visits the pages of a range in order, until a visit returns false. Returns whether none did. */
 export function* eachPage(db: Keyspace, walk: Walk, visit: (entries: readonly Pair[]) => unknown): Steps<boolean> {
   let { limit = Number.POSITIVE_INFINITY } = walk
-  for (let rest: PageRange | undefined = walk; rest !== undefined && limit > 0; ) {
+  for (let rest: PageRange | undefined = walk; rest !== undefined && limit > 0;) {
     try {
       const page = db.page(rest, { entriesMax: Math.min(limit, pageEntriesMax), bytesMax: pageBytesMax })
       if (visit(page.entries) === false) return false

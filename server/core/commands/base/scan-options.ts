@@ -45,7 +45,7 @@ export function scanOptionsOf(args: Arguments, from: number, own?: OwnScanOption
     isMembersOnly: false,
     hasTypes: false
   }
-  for (const reader = new ArgumentReader(args, from); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, from); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'NOVALUES' || option === 'NOSCORES') {
       if (option !== own) refuse(`${option} option can only be used in ${option === 'NOVALUES' ? 'H' : 'Z'}SCAN`)

@@ -46,7 +46,7 @@ function* operationsOf(db: Keyspace, args: Arguments, mayWrite: boolean): Steps<
   const operations: Operation[] = []
   announce(db.collections, args.length)
   let overflow: Overflow = 'WRAP'
-  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd;) {
     const word = reader.option()
     if (reader.left < (argumentCounts.get(word) ?? refuse(syntaxError))) refuse(syntaxError)
     if (word === 'OVERFLOW') overflow = reader.take(...overflows) ?? refuse('Invalid OVERFLOW type specified')
@@ -104,7 +104,7 @@ function* run(db: Keyspace, args: Arguments, mayWrite: boolean): Steps<Reply> {
 }
 
 function onlyGets(args: Arguments): boolean {
-  for (let i = 1; i < args.length; ) {
+  for (let i = 1; i < args.length;) {
     const word = wordOf(argument(args, i))
     if (word !== 'GET' && word !== 'OVERFLOW') return false
     i += 1 + (argumentCounts.get(word) as number)

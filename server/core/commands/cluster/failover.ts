@@ -17,7 +17,7 @@ interface Options {
 
 function optionsOf(args: Arguments): Options | Reply {
   const options: Options = {}
-  for (const reader = new ArgumentReader(args); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'TIMEOUT' && reader.left >= 1 && options.timeout === undefined) {
       const timeout = wholeNumberOf(reader.bytes())

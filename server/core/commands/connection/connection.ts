@@ -131,7 +131,7 @@ function helloOf(args: Arguments): Hello | Reply {
   if (number === undefined) return errorReply('Protocol version is not an integer or out of range')
   if (number !== 2n && number !== 3n) return unsupported
   let asked: Hello = { version: number === 2n ? 2 : 3 }
-  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'AUTH' && reader.left >= 2) {
       asked = { ...asked, login: { user: reader.bytes().toString(), password: reader.bytes() } }

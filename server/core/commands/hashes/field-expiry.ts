@@ -48,7 +48,7 @@ function timeAt(args: Arguments, at: number, unit: ExpiryWord, db: Keyspace, com
 function expireOptionsOf(args: Arguments): { fields: Arguments; condition: string | undefined } {
   let fields: Arguments | undefined
   const conditions = new Set<string>()
-  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'FIELDS') {
       if (fields !== undefined) refuse(givenTwice)
@@ -76,7 +76,7 @@ function accessOptionsOf(args: Arguments, command: 'HGETEX' | 'HSETEX', db: Keys
   const isSet = command === 'HSETEX'
   const keyword = isSet ? 'KEEPTTL' : 'PERSIST'
   const options: AccessOptions = { fields: [] }
-  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'FIELDS') {
       if (options.fields.length > 0) refuse(givenTwice)

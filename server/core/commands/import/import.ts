@@ -51,7 +51,7 @@ function write(db: Keyspace, record: ImportRecord | undefined): void {
 }
 
 function* requestsIn(args: Arguments, from: number): Generator<CommandRequest> {
-  for (let at = from; at < args.length; ) {
+  for (let at = from; at < args.length;) {
     const end = at + 1 + countAt(args, at)
     if (end < at + 2 || end > args.length) refuse(syntaxError)
     yield { name: wordOf(argument(args, at + 1)), args: args.slice(at + 2, end) }

@@ -86,7 +86,7 @@ async function nextPage(log: ChangeLog, now: number, caller: Caller, options: Op
   const request = { database, range, withMoves, countMax: since === 'NOW' && blockMs === 0 ? 0 : options.countMax }
   let position = await log.positionOf(since, database, now)
   let checkedMs = server.monotonicMs()
-  for (const endMs = checkedMs + blockMs; ; ) {
+  for (const endMs = checkedMs + blockMs; ;) {
     const page = await log.page(position, request)
     // The rights of the user may have changed while the request waited.
     if (!canRun(caller.access, changes) || !canAccessRange(caller.access, range)) throw new NotGranted()
@@ -151,7 +151,7 @@ function optionsOf(args: Arguments): Options | Reply {
     withMoves: false
   }
   const seen = new Set<string>()
-  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd;) {
     const option = reader.option()
     const flag = flags.find((name) => name.toUpperCase() === option)
     if (flag !== undefined && !options[flag]) {

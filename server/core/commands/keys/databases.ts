@@ -106,7 +106,7 @@ interface CopyOptions {
 
 function copyOptionsOf(args: Arguments): CopyOptions {
   const options: CopyOptions = { replaces: false }
-  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'REPLACE') options.replaces = true
     else if (option === 'DB') {

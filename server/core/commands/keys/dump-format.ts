@@ -129,7 +129,7 @@ export function* decodeLibraries(payload: Buffer, bytesMax: number, tooLarge: Re
   const input = inputOf(payload, bytesMax)
   const codes: Buffer[] = []
   try {
-    for (let sum = 0; input.rest > 0; ) {
+    for (let sum = 0; input.rest > 0;) {
       if (input.byte() !== opcodes.library) return errorReply('given type is not a function')
       const code = yield* input.pacedString()
       codes.push(code)

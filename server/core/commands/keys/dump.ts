@@ -119,7 +119,7 @@ function expiresAtOf(ttl: Buffer, isAbsolute: boolean, db: Keyspace): number | u
 
 function optionsOf(args: Arguments): Options {
   const options = new Map<string, number | undefined>()
-  for (const reader = new ArgumentReader(args, 3); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 3); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'REPLACE' || option === 'ABSTTL') options.set(option, undefined)
     else if (option === 'IDLETIME' && !options.has('FREQ')) {

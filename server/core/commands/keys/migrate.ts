@@ -112,7 +112,7 @@ export const migrate: Command = {
 function optionsOf(args: Arguments): Options | Reply {
   const words = new Set<string>()
   let login: Arguments = []
-  for (const reader = new ArgumentReader(args, 5); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 5); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'KEYS') {
       if (argument(args, 2).length === 0) return { keys: reader.list(reader.left), login, words }

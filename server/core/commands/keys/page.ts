@@ -276,7 +276,7 @@ function optionsOf(args: Arguments): Options | Reply {
   let isFormat = false
   let snapshot: Options['snapshot'] = 'own'
   const limits = { entriesMax, bytesMax }
-  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'REV') reverse = true
     else if (option === 'KEYS' && !times) values = false

@@ -25,7 +25,7 @@ export const range: Command = {
   run: (db, args) => {
     let reverse = false
     let limit: number | undefined
-    for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+    for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd;) {
       const option = reader.option()
       if (option === 'REV') reverse = true
       else if (option === 'LIMIT') limit = countOf(reader.bytes()) ?? refuse(notANumber)

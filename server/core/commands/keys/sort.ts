@@ -57,7 +57,7 @@ interface Options {
 
 function optionsOf(db: Keyspace, args: Arguments, mayStore: boolean): Options {
   const options: Options = { keepsOrder: false, isAlpha: false, isDescending: false, offset: 0, count: -1, gets: [] }
-  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'ASC' || option === 'DESC') options.isDescending = option === 'DESC'
     else if (option === 'ALPHA') options.isAlpha = true

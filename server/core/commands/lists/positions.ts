@@ -147,7 +147,7 @@ interface Search {
 
 function searchOf(args: Arguments): Search {
   const search: Search = { rank: 1, count: undefined, comparedMax: unlimited }
-  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'RANK') search.rank = signedAt(args, reader.skip()) || refuse(zeroRank)
     else if (option === 'COUNT') search.count = reader.atLeast(0, "COUNT can't be negative") || unlimited

@@ -162,7 +162,7 @@ const list: Command = {
   serve: async ({ server }, args) => {
     let pattern: Buffer | undefined
     let hasCode = false
-    for (const reader = new ArgumentReader(args); !reader.isAtEnd; ) {
+    for (const reader = new ArgumentReader(args); !reader.isAtEnd;) {
       const option = reader.option()
       if (option === 'WITHCODE' && !hasCode) hasCode = true
       else if (option !== 'LIBRARYNAME' || pattern !== undefined)

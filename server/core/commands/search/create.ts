@@ -213,7 +213,7 @@ const batchMax = { limit: 1_000, bytesMax: 2 ** 20 } as const
 /** The index is dropped last, so the command can be repeated after a crash. */
 function* deleteDocuments(db: Keyspace, args: Arguments): Steps<void> {
   if (!deletesDocuments(args)) return
-  for (let after: IndexPosition | undefined; ; ) {
+  for (let after: IndexPosition | undefined; ;) {
     const index = yield* findIndex(db, nameOf(argument(args, 0)))
     if (index === undefined) return
     const { all, reader, compiled } = index

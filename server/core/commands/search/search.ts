@@ -90,7 +90,7 @@ export function* searchRequestOf(args: Arguments): Steps<SearchRequest> {
     sortBy: undefined,
     isDescending: false
   }
-  for (const reader = readerOf(args, 2); !reader.isAtEnd; ) readOption(reader, options)
+  for (const reader = readerOf(args, 2); !reader.isAtEnd;) readOption(reader, options)
   const query = yield* parseQuery(options)
   if (options.language !== '' && searchesWords(query.filter)) checkLanguage(options.language)
   return { options, query }

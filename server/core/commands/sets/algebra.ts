@@ -68,7 +68,7 @@ const sintercard: Command = {
     const end = 1 + atLeast(1, args, 0, 'numkeys should be greater than 0')
     if (end > args.length) return errorReply("Number of keys can't be greater than number of args")
     let limit = 0
-    for (const reader = new ArgumentReader(args, end); !reader.isAtEnd; ) {
+    for (const reader = new ArgumentReader(args, end); !reader.isAtEnd;) {
       if (reader.option() !== 'LIMIT') return syntaxError
       limit = reader.atLeast(0, "LIMIT can't be negative")
     }

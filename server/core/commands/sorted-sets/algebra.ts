@@ -48,7 +48,7 @@ function* parse(db: Keyspace, args: Arguments, name: string, operation: SetOpera
   let withScores = false
   let limit = 0
   let isCounting = false
-  for (const reader = new ArgumentReader(args, from + count); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, from + count); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'WEIGHTS' && hasScores && reader.left >= count)
       for (const operand of operands) operand.weight = scoreOf(reader.bytes(), 'weight value is not a float')

@@ -49,7 +49,7 @@ function selectionOf(args: Arguments, at: number, named: Named): Selection {
   let withScores = false
   let offset = 0
   let limit = -1
-  for (const reader = new ArgumentReader(args, at + 2); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, at + 2); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'WITHSCORES' && named.stores !== true) withScores = true
     else if (option === 'LIMIT' && reader.left >= 2) [offset, limit] = [reader.integer(), reader.integer()]

@@ -212,7 +212,7 @@ const rangeCommand = (name: string, isReverse: boolean): Command => ({
     const first = intervalEndOf(argument(args, isReverse ? 2 : 1), false)
     const last = intervalEndOf(argument(args, isReverse ? 1 : 2), true)
     let count = -1
-    for (const reader = new ArgumentReader(args, 3); !reader.isAtEnd; ) {
+    for (const reader = new ArgumentReader(args, 3); !reader.isAtEnd;) {
       if (reader.option() !== 'COUNT') return syntaxError
       count = Math.max(0, reader.integer())
     }
@@ -237,7 +237,7 @@ const xsetid: Command = {
     const lastId = idOf(argument(args, 1))
     let entriesAdded: bigint | undefined
     let maxDeletedId: StreamId | undefined
-    for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+    for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd;) {
       const option = reader.option()
       if (option === 'ENTRIESADDED') entriesAdded = reader.bigint()
       else maxDeletedId = option === 'MAXDELETEDID' ? idOf(reader.bytes()) : refuse(syntaxError)

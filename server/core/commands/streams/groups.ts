@@ -26,7 +26,7 @@ function existing(db: Keyspace, args: Arguments, creates = false): StoredStream 
 function optionsOf(args: Arguments, word: 'CREATE' | 'SETID'): { creates: boolean; entriesRead: bigint | undefined } {
   let creates = false
   let entriesRead = -1n
-  for (const reader = new ArgumentReader(args, 3); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 3); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'MKSTREAM' && word === 'CREATE') creates = true
     else if (option === 'ENTRIESREAD' && !reader.isAtEnd) entriesRead = reader.bigint()

@@ -120,7 +120,7 @@ function claimOptionsOf(args: Arguments, from: number, nowMs: number): ClaimOpti
   let deliveredAt = nowMs
   let deliveries = -1n
   let lastId = lowestId
-  for (const reader = new ArgumentReader(args, from); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, from); !reader.isAtEnd;) {
     const option = reader.option()
     const fault = `Invalid ${option} option argument for XCLAIM`
     const hasValue = !reader.isAtEnd
@@ -187,7 +187,7 @@ const xautoclaim: Command = {
     const from = intervalEndOf(argument(args, 4), false)
     let count = 100
     let isIdOnly = false
-    for (const reader = new ArgumentReader(args, 5); !reader.isAtEnd; ) {
+    for (const reader = new ArgumentReader(args, 5); !reader.isAtEnd;) {
       const option = reader.option()
       if (option === 'JUSTID') isIdOnly = true
       else if (option === 'COUNT') count = reader.integer('COUNT must be > 0')

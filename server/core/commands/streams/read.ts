@@ -71,7 +71,7 @@ function readOf(args: Arguments, name: string): Read {
   let timeoutAt: Read['timeoutAt']
   let names: Read['names']
   let minIdleMs: number | undefined
-  for (const reader = new ArgumentReader(args); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args); !reader.isAtEnd;) {
     const option = reader.option()
     const { left } = reader
     if (option === 'STREAMS' && left > 0) {

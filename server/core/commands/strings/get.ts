@@ -94,7 +94,7 @@ export const getex: Command = {
   run: (db, args) => {
     const key = argument(args, 0)
     const options = noExpiryOptions()
-    for (let i = 1; i < args.length; ) {
+    for (let i = 1; i < args.length;) {
       const taken = takeExpiryOption(args, i, 'PERSIST', options)
       if (taken === 0) return syntaxError
       i += taken

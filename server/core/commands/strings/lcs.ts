@@ -57,7 +57,7 @@ export const lcs: Command = {
 
 function optionsOf(args: Arguments): Options {
   const options: Options = { words: new Set(), lengthMin: 0 }
-  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'LEN' || option === 'IDX' || option === 'WITHMATCHLEN') options.words.add(option)
     else if (option === 'MINMATCHLEN') options.lengthMin = reader.integer()

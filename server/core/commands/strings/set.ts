@@ -71,7 +71,7 @@ function setOptionsOf(args: Arguments, from: number, name: 'SET' | 'MSETEX'): Se
   let compared: Buffer | undefined
   let gets = false
   const timing = noExpiryOptions()
-  for (let i = from; i < args.length; ) {
+  for (let i = from; i < args.length;) {
     const word = wordOf(argument(args, i))
     const isFree = condition === undefined || condition === word
     if ((word === 'NX' || word === 'XX') && isFree) condition = word

@@ -109,7 +109,7 @@ function* writeKeys(
     if (collection === undefined) file.string(key, entry.value, expiresAt)
     else {
       const encoding = new Encoding(collection, undefined, yield* conversionOf(collection))
-      for (let count = 0; !encoding.isDone; ) {
+      for (let count = 0; !encoding.isDone;) {
         for (const chunk of yield* encoding.next()) {
           if (count++ === 0) file.collection(key, chunk, expiresAt)
           else file.append(chunk)

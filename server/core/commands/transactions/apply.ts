@@ -201,7 +201,7 @@ function parse(args: Arguments): Parsed | Reply {
   let epoch: number | undefined
   const checks: Check[] = []
   const operations: ApplyOperation[] = []
-  for (const reader = new ArgumentReader(args); !reader.isAtEnd; ) {
+  for (const reader = new ArgumentReader(args); !reader.isAtEnd;) {
     const word = reader.option()
     const count = argumentsOf[word]
     if (count === undefined) return errorReply(`APPLY knows no ${shown(word)}, there are ${known}`)

@@ -98,7 +98,7 @@ class Reader {
 
   #list<Item>(read: (index: number) => Item): Item[] {
     const items: Item[] = []
-    for (let count = this.#int(); items.length < count; ) items.push(read(items.length))
+    for (let count = this.#int(); items.length < count;) items.push(read(items.length))
     return items
   }
 

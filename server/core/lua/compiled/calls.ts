@@ -157,7 +157,7 @@ function frameFor({ code, outer }: Closure, caller: Frame, start: number, count:
 function execute({ loads, steps, constants, globals, children }: Code, frame: Frame): boolean {
   const { registers } = frame
   const outer = frame.outer?.registers ?? registers
-  for (let at = frame.position; at !== returned; ) {
+  for (let at = frame.position; at !== returned;) {
     if (--fuel.left < 0) giveUp()
     const load = loads[at] as number
     const source = sourceOf(load)

@@ -94,7 +94,7 @@ export class HotScripts {
     const steps = this.#longEnvironment.runInSteps(history.longCode, invocation)
     let reply: Reply | undefined
     try {
-      for (let left = longFuelMax; ; ) {
+      for (let left = longFuelMax; ;) {
         const granted = Math.min(left, fuelMax)
         fuel.left = granted
         const step = steps.next(reply)

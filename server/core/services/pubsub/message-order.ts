@@ -121,7 +121,7 @@ export class MessageOrder {
   #release(): void {
     const { nowMs, after } = this.#context
     let left = releasedMax
-    for (let before = 0; left > 0 && left !== before; ) {
+    for (let before = 0; left > 0 && left !== before;) {
       before = left
       left -= this.#giveUpOldest(left)
       // The oldest come first, so that the backlog of one member cannot take all turns.

@@ -114,7 +114,7 @@ export async function deleteOldReplies(store: Store): Promise<void> {
   if (!(await store.databases.hasSystemKey(allKeys))) return
   const pinned = store.pin(systemDatabase)
   try {
-    for (let gte: Uint8Array = allKeys.gte; ; ) {
+    for (let gte: Uint8Array = allKeys.gte; ;) {
       const entries = await pinned.page({ ...allKeys, gte }, pageLimits)
       const last = entries.at(-1)
       if (last === undefined) return

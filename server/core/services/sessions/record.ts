@@ -53,7 +53,7 @@ export class SessionRecord {
     const record = new SessionRecord(bytes.subarray(offsets.owner, offsets.usedMs))
     for (const field of ['usedMs', 'last', 'floor'] as const) record[field] = bytes.readUIntLE(offsets[field], 6)
     if (system.nowMs - record.usedMs >= idleMsMax) return undefined
-    for (let at: number = offsets.replies; at + replyHeadBytes <= bytes.length; ) {
+    for (let at: number = offsets.replies; at + replyHeadBytes <= bytes.length;) {
       const end = at + replyHeadBytes + bytes.readUInt32LE(at + 6)
       record.#keep(bytes.readUIntLE(at, 6), bytes.subarray(at + replyHeadBytes, end))
       at = end

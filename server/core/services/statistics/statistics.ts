@@ -228,7 +228,7 @@ function missesIn(bytes: Uint8Array): number {
   // An import from another bundle would be read again for each digit.
   const lengthEnd = carriageReturn
   let misses = 0
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const isBulk = bytes[at++] === dollar
     if (isBulk && bytes[at] !== minus) {
       let length = 0

@@ -44,7 +44,7 @@ function* sorted(texts: readonly string[], start: number, end: number): Steps<st
 
 function* merged(left: readonly string[], right: readonly string[]): Steps<string[]> {
   const all: string[] = []
-  for (let i = 0, j = 0; i < left.length || j < right.length; ) {
+  for (let i = 0, j = 0; i < left.length || j < right.length;) {
     const isLeft = j === right.length || (i < left.length && (left[i] as string) <= (right[j] as string))
     if (all.push((isLeft ? left[i++] : right[j++]) as string) % prefixesPerSlice === 0) yield
   }

@@ -253,7 +253,7 @@ export class StoreIndexes implements Indexes {
     const step = partOf(budget)
     // A shard also declares without a request, when it copies the declarations of the others.
     const work = workOn(databases.crashGuard, 'build', record)
-    for (let unfinished: Unfinished | undefined; ; ) {
+    for (let unfinished: Unfinished | undefined; ;) {
       const index = yield* retried(current)
       if (isLarge || !needsBuild(index) || step.isSliceOver) return index
       const options = { counter: step, work, unfinished }

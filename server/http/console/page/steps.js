@@ -8,7 +8,7 @@ const searchMs = 10_000
 /** Makes calls from the cursor `fields.from` on, as long as there is more and `take` returns true for their answers. */
 export async function readInSteps(name, fields, take) {
   const endMs = performance.now() + searchMs
-  for (let { from } = fields; ; ) {
+  for (let { from } = fields; ;) {
     const answer = await call(name, { ...fields, from })
     setClock(answer.nowMs)
     from = answer.next

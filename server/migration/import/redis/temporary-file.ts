@@ -40,7 +40,7 @@ export const plainFile = (descriptor: number): TemporaryFile => ({
   },
   readAt: (offset, target) => readSync(descriptor, target, 0, target.length, offset),
   writeAt(offset, bytes) {
-    for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at, bytes.length - at, offset + at)
+    for (let at = 0; at < bytes.length;) at += writeSync(descriptor, bytes, at, bytes.length - at, offset + at)
   },
   close: () => closeSync(descriptor)
 })

@@ -106,7 +106,7 @@ function withPromises(down: Down): Level {
       return {
         async nextv(count) {
           const page: Pair[] = []
-          for (let bytes = 0; !isEnd && page.length < count && bytes < pageBytesMax; ) {
+          for (let bytes = 0; !isEnd && page.length < count && bytes < pageBytesMax;) {
             const pair = await next()
             isEnd = pair === undefined
             if (pair !== undefined) page.push(pair)

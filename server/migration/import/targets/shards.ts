@@ -140,7 +140,7 @@ export class ShardsTarget implements Target {
 
   async #sendAll(routing: Routing, slot: number, waiting: Write[]): Promise<void> {
     routing.waiting.set(slot, waiting)
-    for (let writesMax = Number.POSITIVE_INFINITY; waiting.length > 0; ) {
+    for (let writesMax = Number.POSITIVE_INFINITY; waiting.length > 0;) {
       const writes = waiting.splice(0, writesMax)
       const requests = writes.length === 1 ? (writes[0] as Write).requests : writes.flatMap((write) => write.requests)
       try {

@@ -21,7 +21,7 @@ let db: Database
 let writes: number
 
 async function write(count: number, keyOf = (n: number) => (n * 7919) % keys) {
-  for (const end = writes + count; writes < end; ) {
+  for (const end = writes + count; writes < end;) {
     const puts = Array.from({ length: 10 }, () => {
       const value = createHash('shake256', { outputLength: 750 }).update(`${writes}`).digest('base64')
       return { type: 'put' as const, key: `key${1e5 + keyOf(writes++)}`, value }

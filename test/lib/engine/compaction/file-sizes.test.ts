@@ -90,7 +90,7 @@ describe('joins of small files', () => {
 
   test('keep up with a load in key order, for at most twice its bytes', () => {
     const model = new Model(picker, 0)
-    for (let creditBytes = 0; model.keys < 48 * MiB; ) {
+    for (let creditBytes = 0; model.keys < 48 * MiB;) {
       model.apply(model.flush(16 * MiB, true))
       model.settle()
       creditBytes = joinCreditAfter(creditBytes, 16 * MiB)

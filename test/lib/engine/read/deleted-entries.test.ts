@@ -90,7 +90,7 @@ test.each([
   const head = () => (reverse ? db.last() : db.first())
   const waiting: string[] = []
   let most = 0
-  for (let added = 0; added < jobs; ) {
+  for (let added = 0; added < jobs;) {
     while (waiting.length < 20 + burst) {
       const key = `${keyOf(below(5))}:${keyOf(added++)}${suffix}`
       waiting.push(key)

@@ -136,7 +136,7 @@ async function shrinkLists(
   tryIt: (program: Program) => Promise<boolean>
 ): Promise<void> {
   for (const name of ['changes', 'steps', 'reads']) {
-    for (let i = 0; ; ) {
+    for (let i = 0; ;) {
       const program = programOf()
       const operation = program[at] as unknown as Record<string, readonly unknown[] | undefined> | undefined
       const list = operation?.[name]

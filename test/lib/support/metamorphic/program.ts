@@ -9,9 +9,7 @@ export const startMs = 1_700_000_000_000
 export type Expiry = { readonly ttl: number } | { readonly expiresAt: number }
 /** `slot`: refers to the sequence or value that the last getEntry with this slot returned. */
 export type Condition =
-  | { readonly absent: true }
-  | { readonly value: string }
-  | { readonly slot: number; readonly by: 'sequence' | 'value' }
+  { readonly absent: true } | { readonly value: string } | { readonly slot: number; readonly by: 'sequence' | 'value' }
 
 export interface PutChange {
   readonly do: 'put'

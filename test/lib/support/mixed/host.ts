@@ -36,7 +36,7 @@ export class Host {
 
   /** Runs jobs, and timers when there are no jobs, until the condition holds. Returns false if it never does. */
   async until(holds: () => boolean): Promise<boolean> {
-    for (let idle = 0, endMs = this.#time.nowMs + waitMsMax; !holds(); ) {
+    for (let idle = 0, endMs = this.#time.nowMs + waitMsMax; !holds();) {
       if (await this.machine.advance()) idle = 0
       else if (++idle >= idleTurnsMin && !holds()) {
         if (!this.#time.passToNextTimer(endMs)) return false

@@ -134,7 +134,7 @@ export const roundSteps: number = cardsOf(steps).length
 
 function* roundsOf(world: World, steps: readonly Step[]): Generator<Step, never> {
   for (;;) {
-    for (const cards = cardsOf(steps); cards.length > 0; ) yield* cards.splice(world.below(cards.length), 1)
+    for (const cards = cardsOf(steps); cards.length > 0;) yield* cards.splice(world.below(cards.length), 1)
   }
 }
 

@@ -100,7 +100,7 @@ export function leaveUnawaited(world: World, withReads = true): Promise<unknown>
   const space = someSpace(world)
   const keys = [someKey(world), someKey(world)]
   const pending: Promise<unknown>[] = world.below(2) === 0 ? [writeLarge(world, space)] : []
-  for (const cards = [...calls]; cards.length > 0; ) {
+  for (const cards = [...calls]; cards.length > 0;) {
     const [call] = cards.splice(world.below(cards.length), 1) as [Call]
     const key = world.oneOf(keys)
     pending.push(call(world, space, key))

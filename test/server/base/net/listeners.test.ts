@@ -123,7 +123,7 @@ function testListener(listen: Listen): void {
     connection.on('drain', () => connection.resume())
     connection.on('end', () => connection.end())
     const received = chunksOf(client)
-    for (let at = 0; at < sent.length; ) {
+    for (let at = 0; at < sent.length;) {
       const end = at + 1 + random.below(random.below(4) === 0 ? 200_000 : 300)
       client.write(sent.subarray(at, end))
       if (random.below(4) === 0) await new Promise(setImmediate)

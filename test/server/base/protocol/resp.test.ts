@@ -37,7 +37,7 @@ function plainly(bytes: Buffer): { readonly requests: string[]; readonly isFault
   const text = bytes.toString('latin1')
   const requests: string[] = []
   const line = /([*$])(-?(?:0|[1-9]\d{0,14}))\r\n/y
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const lineEnd = text[at] === '*' ? -1 : text.indexOf('\n', at)
     if (lineEnd !== -1) {
       const words = bytes.subarray(at, text[lineEnd - 1] === '\r' ? lineEnd - 1 : lineEnd)

@@ -168,7 +168,7 @@ export class Members {
   }
 
   async #run(): Promise<void> {
-    for (let [idle, turns] = [0, 0]; !this.#isClosed; ) {
+    for (let [idle, turns] = [0, 0]; !this.#isClosed;) {
       const worked = await Promise.all(this.nodes.map(({ machine }) => machine.advance()))
       idle = worked.includes(true) || this.#hasDelivered ? 0 : idle + 1
       this.#hasDelivered = false
@@ -216,7 +216,7 @@ export class Members {
 
   /** Resolves when no job and no message is left, or earlier if `isEnough` holds. */
   async quiet(isEnough = (): boolean => false): Promise<void> {
-    for (let before = -1; before !== this.#busyTurns && !isEnough(); ) {
+    for (let before = -1; before !== this.#busyTurns && !isEnough();) {
       before = this.#busyTurns
       for (let i = 0; i < idleTurnsPerTick; i++) await new Promise((resolve) => setImmediate(resolve))
     }
@@ -308,7 +308,7 @@ export class Members {
       const synced = sync()
       let ms = syncMs(id)
       for (; ms === Number.POSITIVE_INFINITY && !this.#isStill; ms = syncMs(id)) await this.pass(1)
-      for (const end = this.ticks + ms / tickMs; this.ticks < end && !this.#isStill; ) await new Promise(setImmediate)
+      for (const end = this.ticks + ms / tickMs; this.ticks < end && !this.#isStill;) await new Promise(setImmediate)
       await synced
     }
     log.sync = () => {

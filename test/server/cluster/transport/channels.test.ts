@@ -220,7 +220,7 @@ test('messages survive any fragmentation of the byte stream', async () => {
     socket.setNoDelay(true)
     const pass = (from: Socket, to: Socket) => {
       from.on('data', (bytes: Buffer) => {
-        for (let at = 0; at < bytes.length; ) {
+        for (let at = 0; at < bytes.length;) {
           const end = at + 1 + below(40)
           to.write(bytes.subarray(at, end))
           at = end

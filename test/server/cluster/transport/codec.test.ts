@@ -101,7 +101,7 @@ function read(pieces: readonly Buffer[], payloadBytesMax = 2 ** 24): PeerMessage
 
 function cut(bytes: Buffer, lengthMax: number): Buffer[] {
   const pieces: Buffer[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 1 + below(lengthMax)
     pieces.push(bytes.subarray(at, end))
     at = end

@@ -344,7 +344,7 @@ test('random pushes, pops and waits give each element to the client that a model
   let waiting: { client: Ask; keys: string[]; to: string | undefined; reply: Promise<string> }[] = []
   const serve = async (ready: Set<string>): Promise<void> => {
     for (const key of ready) {
-      for (let next = waiting.find((one) => one.keys.includes(key)); next && listOf(key).length > 0; ) {
+      for (let next = waiting.find((one) => one.keys.includes(key)); next && listOf(key).length > 0;) {
         const [first, value] = [next, listOf(key).shift() as string]
         waiting = waiting.filter((one) => one !== first)
         if (first.to !== undefined) ready.add(first.to) && listOf(first.to).push(value)

@@ -202,7 +202,7 @@ export function itemsOf(reply: string): string[] {
   const bytes = Buffer.from(reply, 'latin1')
   const items: string[] = []
   if (!reply.startsWith('*')) return items
-  for (let at = bytes.indexOf('\r\n') + 2; at < bytes.length; ) {
+  for (let at = bytes.indexOf('\r\n') + 2; at < bytes.length;) {
     const end = endOfReply(bytes, at)
     items.push(bytes.latin1Slice(at, end))
     at = end

@@ -176,7 +176,7 @@ test('all members report a lock that is taken again as soon as it expires', asyn
   const key = Buffer.from('lock')
   // The time is taken in the decision, because a put that is already due would be written as a delete.
   await leader.decide({ keys: [key], decide: (view) => view.put(key, key, view.nowMs + 50) })
-  for (let isTaken = false; !isTaken; ) {
+  for (let isTaken = false; !isTaken;) {
     isTaken = await leader.decide({
       keys: [key],
       decide: (view) => {

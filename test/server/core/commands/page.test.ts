@@ -49,7 +49,7 @@ test('with RDB, one snapshot serves all databases, and the portions of a collect
   const portionAt = async (cursor: number, key = 'large') =>
     (await wire.call('ELEMENTS', key, cursor, 'RDB')) as [number, Buffer[]]
   const portions: Buffer[] = []
-  for (let cursor: number | undefined; cursor !== 0; ) {
+  for (let cursor: number | undefined; cursor !== 0;) {
     const [next, pieces] = await portionAt(cursor ?? 0)
     portions.push(Buffer.concat(pieces))
     cursor = next

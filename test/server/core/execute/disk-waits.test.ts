@@ -96,7 +96,7 @@ async function start(machine: Machine) {
   const run = async <Result>(work: Promise<Result>, step: () => Promise<unknown> = () => machine.advance()) => {
     let isOver = false
     const end = () => (isOver = true)
-    for (work.then(end, end); !isOver; ) await step()
+    for (work.then(end, end); !isOver;) await step()
     return work
   }
   const server = await run(

@@ -110,7 +110,7 @@ describe('a long reply', () => {
     const [other, reader] = [await connect(), await clientOf(server)]
     await other('SET k', item.toString())
     reader.send(`${respOf('HELLO', '3')}${respOf('SUBSCRIBE', 'news')}`)
-    for (let text = ''; !text.endsWith('news\r\n:1\r\n'); ) text += await reader.bytes(1)
+    for (let text = ''; !text.endsWith('news\r\n:1\r\n');) text += await reader.bytes(1)
     reader.socket.pause()
     const count = 4_000
     reader.send(`${respOf('MANY', 'k', String(count))}${respOf('QUIT')}`)

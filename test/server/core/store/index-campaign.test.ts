@@ -134,7 +134,7 @@ async function verify(port: number, pass?: () => unknown): Promise<void> {
 
 test('a single server keeps its indexes, also with cold caches after restarts', async () => {
   const [workload, path] = [new Workload(), scratch()]
-  for (let round = 0; round < rounds; ) {
+  for (let round = 0; round < rounds;) {
     const store = await databaseStore(path)
     const server = await served({ store, ...withProbes })
     for (const end = round + 3; round < end; round++) {

@@ -47,7 +47,7 @@ export function testRanges(subject: Subject, pins: boolean): void {
     await subject.store.write(keys.map((key) => put(key, 'v'.repeat(20))))
     const found = await subject.pinned(async (view) => {
       const seen: (string | undefined)[] = []
-      for (let from: Buffer = bytes('p'); ; ) {
+      for (let from: Buffer = bytes('p'); ;) {
         const page = await view.page({ gte: from, lt: bytes('q') }, { entriesMax: 64, bytesMax: 1_000 })
         const last = page.at(-1)?.[0]
         if (last === undefined) return seen

@@ -188,7 +188,7 @@ const isInZeros = (bytes: Buffer, at: number): boolean =>
 function offsetsOf(bytes: Buffer): number[] {
   const step = Math.max(1, Math.min(size.step, Math.floor(bytes.length / Math.max(1, size.least))))
   const offsets: number[] = []
-  for (let at = below(step); at < bytes.length; ) {
+  for (let at = below(step); at < bytes.length;) {
     offsets.push(at)
     at += 1 + below((isInZeros(bytes, at) ? size.zeroStep : step) * 2 - 1)
   }

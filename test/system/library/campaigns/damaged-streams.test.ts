@@ -91,7 +91,7 @@ function* damagedStores(): Generator<WatchedStore> {
 
 function elementsIn(store: MemoryStore): string[] {
   const found: string[] = []
-  for (let cursor: number | undefined; cursor !== 0; ) {
+  for (let cursor: number | undefined; cursor !== 0;) {
     const portion = finish(portionOf(opened(store), cursor ?? 0))
     found.push(...portion.elements.map((element) => itemsOf(element).join(' ')))
     cursor = portion.cursor

@@ -51,7 +51,7 @@ export class LogReader {
   /** Yields the commands in batches, without MULTI and EXEC. Those of a transaction that is cut off are included. */
   async *commands(): AsyncGenerator<readonly LoggedCommand[]> {
     const { file, end } = this.#log
-    for (let length = chunkBytes; this.offset < end; ) {
+    for (let length = chunkBytes; this.offset < end;) {
       const start = this.offset
       const bytes = file.bytesAt(start, Math.min(length, end - start))
       yield this.#parse(bytes)
@@ -71,7 +71,7 @@ export class LogReader {
 
   #parse(bytes: Buffer): LoggedCommand[] {
     const commands: LoggedCommand[] = []
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const next = bytes[at] === hash ? this.#skipAnnotation(bytes, at) : this.#addCommand(bytes, at, commands)
       if (next === undefined) break
       this.offset += next - at

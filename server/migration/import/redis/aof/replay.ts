@@ -155,7 +155,7 @@ export class Replay {
     const database = this.#database <= lastSlot ? this.#database : 0
     this.#requests = []
     this.#origins = []
-    for (let at = 0; at < requests.length; ) {
+    for (let at = 0; at < requests.length;) {
       const replies = await this.#scratch.execute(database, requests.slice(at))
       const first = at
       at += replies.length

@@ -123,7 +123,7 @@ async function* keysOfTarget(
         ]
       : [['', '']]
   for (let [from = '', to = ''] of ranges) {
-    for (let hasMore = true; hasMore && left > 0; ) {
+    for (let hasMore = true; hasMore && left > 0;) {
       const [reply] = await connection.read(database, [['PAGE', from, to, 'KEYS', 'COLLECTIONS', 'WITHSLOTS']])
       const [more, ...items] = itemsIn(reply).slice(0, -1)
       const keys = items.map((item) => (Array.isArray(item) ? item[0] : item) as Buffer)
@@ -154,7 +154,7 @@ async function addExtraKeys(result: Comparison, pages: AsyncIterable<readonly Bu
 }
 
 async function addKeys(result: Comparison, keys: readonly Buffer[], sides: Sides): Promise<void> {
-  for (let at = 0; at < keys.length; ) {
+  for (let at = 0; at < keys.length;) {
     for (const { key, difference, isLarge } of await compareKeys(keys.slice(at, at + 2 * pageKeys), sides)) {
       at++
       result.keys++

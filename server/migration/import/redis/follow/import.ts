@@ -148,7 +148,7 @@ class FollowingImport {
   }
 
   async #repeatAttempts(): Promise<void> {
-    for (let pauseMs = 0; ; ) {
+    for (let pauseMs = 0; ;) {
       const attempt = new FollowAttempt()
       try {
         await attempt.sleep(pauseMs)
@@ -365,7 +365,7 @@ class Watch {
   /** Compares both sides at intervals. It takes a sample after a comparison without differences, and else all keys. */
   async forever(first: Extent | 'none'): Promise<never> {
     const { attempt, display } = this.#context
-    for (let extent = first; ; ) {
+    for (let extent = first; ;) {
       do await this.#catchUp()
       while (this.#lagMs > readyLagMsMax)
       try {
@@ -425,7 +425,7 @@ class Watch {
   }
 
   async #showStatus(): Promise<void> {
-    for (const { attempt, display } = this.#context; ; ) {
+    for (const { attempt, display } = this.#context; ;) {
       const before = this.#sum(({ writes }) => writes)
       const startMs = performance.now()
       await attempt.sleep(statusMs)

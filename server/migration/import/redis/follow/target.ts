@@ -260,7 +260,7 @@ export class Writer {
   /** Gives all keys and fields their real expiry times. */
   async release(): Promise<void> {
     for (const database of databaseIndexes) {
-      for (let place: readonly unknown[] = ['', '']; place.length > 0; ) {
+      for (let place: readonly unknown[] = ['', '']; place.length > 0;) {
         const words = ['VARVE.IMPORT', 'RELEASE', this.record.owner, database, ...(place as Buffer[])]
         place = itemsIn((await this.connection.call(...words)) ?? [])
       }

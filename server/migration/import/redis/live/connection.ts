@@ -83,7 +83,7 @@ export class SourceConnection {
   }
 
   async reply(): Promise<ReplyValue> {
-    for (let bytes = 0; bytes <= replyBytesMax; ) {
+    for (let bytes = 0; bytes <= replyBytesMax;) {
       if (this.#at === this.#received.length) await this.#receive()
       // Every reply ends with a line feed, so the parser gets no byte of the next one.
       const chunk = this.#takeToLineEnd()
@@ -118,7 +118,7 @@ export class SourceConnection {
 
   /** Passes on exactly `bytes` bytes. */
   async copy(bytes: number, onChunk: (chunk: Buffer) => void): Promise<void> {
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       const chunk = await this.chunk(left)
       left -= chunk.length
       onChunk(chunk)

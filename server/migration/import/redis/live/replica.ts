@@ -109,7 +109,7 @@ export async function receive(connection: SourceConnection, head: string, downlo
 }
 
 async function copyToMark(connection: SourceConnection, mark: Buffer, store: (chunk: Buffer) => void): Promise<void> {
-  for (let held = Buffer.alloc(0); ; ) {
+  for (let held = Buffer.alloc(0); ;) {
     const bytes = Buffer.concat([held, await connection.chunk()])
     const markAt = bytes.indexOf(mark)
     // The last bytes may be the beginning of the mark.

@@ -121,7 +121,7 @@ class Scan {
     let foundMs = performance.now()
     for await (const keys of pagesOfKeys(this.#connection, batchKeysMax)) {
       this.#options.completeness.addKeys(database, keys.length)
-      for (let at = 0; at < keys.length; ) {
+      for (let at = 0; at < keys.length;) {
         const batch = keys.slice(at, at + this.#batchKeys)
         at += batch.length
         const bytes = await this.#copyBatch(batch)

@@ -21,7 +21,7 @@ async function besideCounter(msOf: (run: number) => number) {
     () => undefined
   )
   const count = async () => {
-    for (const endMs = timers.monotonicMs() + 60_000; !outcome.isDone && timers.monotonicMs() < endMs; ) {
+    for (const endMs = timers.monotonicMs() + 60_000; !outcome.isDone && timers.monotonicMs() < endMs;) {
       const startMs = timers.monotonicMs()
       await db.increment('hot')
       outcome.longestWaitMs = Math.max(outcome.longestWaitMs, timers.monotonicMs() - startMs)

@@ -32,7 +32,7 @@ function logged(workspace: Workspace, leadMs: number): string {
 
 function contentOf(read: Source, space: number): string[] {
   const found: string[] = []
-  for (let rest: PageRange | undefined = {}; rest !== undefined; ) {
+  for (let rest: PageRange | undefined = {}; rest !== undefined;) {
     try {
       const page = read.page(space, rest, { entriesMax: 500, bytesMax: 2 ** 20 })
       for (const [key, value] of page.entries)

@@ -32,7 +32,7 @@ function keyOf(id: number, member: number, hash = Math.imul(member >>> 1, 0x9e37
 
 function scanned(workspace: Workspace): [string, string][] {
   const found: [string, string][] = []
-  for (let rest: PageRange | undefined = {}; rest !== undefined; ) {
+  for (let rest: PageRange | undefined = {}; rest !== undefined;) {
     try {
       const page = workspace.page(0, rest, { entriesMax: 500, bytesMax: 2 ** 20 })
       for (const [key, value] of page.entries) found.push([textOf(key), textOf(value)])

@@ -35,7 +35,7 @@ async function finishBuilds(shards: Shards, shard: string): Promise<void> {
     else if (index !== undefined) buildStep(index, indexSourceOf(workspace, 0), workspace)
     return index === undefined
   }
-  for (let isDone = false; !isDone; ) isDone = await store.decide({ keys: [], decide })
+  for (let isDone = false; !isDone;) isDone = await store.decide({ keys: [], decide })
 }
 
 /** Checks all stored keys, also the hidden ones, and returns the number of documents for each index. */

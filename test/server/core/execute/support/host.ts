@@ -162,7 +162,7 @@ export class Host {
   }
 
   async quiet(): Promise<void> {
-    for (let turns = 0; turns < quietTurnsMin; ) turns = (await this.turn()) ? turns + 1 : 0
+    for (let turns = 0; turns < quietTurnsMin;) turns = (await this.turn()) ? turns + 1 : 0
   }
 
   async close(): Promise<void> {

@@ -107,7 +107,7 @@ class Comparison {
     const pipelines = new Pipelines(plan, prepared)
     const invalidations = new Invalidations(plan)
     let hasDiscarded = false
-    for (let requests = 0; requests < requestsMin; ) {
+    for (let requests = 0; requests < requestsMin;) {
       const round = pipelines.nextRound()
       const replay = new Replay(alone)
       this.#replay = replay

@@ -56,7 +56,7 @@ export async function runTogether(host: Host, trace: Trace, round: Round, salt: 
     for (const one of all)
       if (one.closedTick === Infinity && one.client.caller.link.isDraining) one.closedTick = trace.tick()
   }
-  for (let quietTurns = 0; ; ) {
+  for (let quietTurns = 0; ;) {
     quietTurns = (await host.turn()) ? quietTurns + 1 : 0
     if (quietTurns > spinningTurnsMax) await setTimeout(1)
     const open = all.filter(({ replies, requests }) => replies.length < requests.length)

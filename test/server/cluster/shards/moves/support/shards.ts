@@ -150,7 +150,7 @@ export class Shards {
   /** Waits until no member has a move. */
   async end({ id, sourceId }: MoveOrder): Promise<EndedMove | undefined> {
     const { members } = this
-    for (const last = members.ticks + 20_000; members.nodes.some(({ store }) => store?.shard.record?.move); ) {
+    for (const last = members.ticks + 20_000; members.nodes.some(({ store }) => store?.shard.record?.move);) {
       if (members.ticks > last) throw new Error(`The move does not end: ${this.moves(sourceId).progress?.obstacle}`)
       await members.pass(1)
     }
