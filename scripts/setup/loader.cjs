@@ -12,13 +12,16 @@ const bundles = new Map()
 const running = new Set()
 const completed = new Set()
 const toComplete = []
-const nodeMajorMin = 26
+const nodeVersionMin = '26.15.1'
 
-/** This file has to parse in an old Node.js. Bun and Deno report versions of Node.js that say little about them. */
+/**
+ * Refuses an earlier major version; `varve doctor` reports an earlier release of the same one. This file has to parse in
+ * an old Node.js. Bun and Deno report versions of Node.js that say little about them.
+ */
 function checkRuntime(name) {
   const { node, bun, deno } = process.versions
-  if (Number.parseInt(node, 10) >= nodeMajorMin || bun || deno) return
-  const text = `varve needs Node.js ${nodeMajorMin} or later, and this is ${node}. Upgrade Node.js: https://nodejs.org/en/download`
+  if (Number.parseInt(node, 10) >= Number.parseInt(nodeVersionMin, 10) || bun || deno) return
+  const text = `varve needs Node.js ${nodeVersionMin} or later, and this is ${node}. Upgrade Node.js: https://nodejs.org/en/download`
   if (name !== 'cli') throw new Error(text)
   console.error(text)
   process.exit(1)

@@ -23,7 +23,18 @@ function existingParent(path: string): string {
   return place
 }
 
-const nodeFinding = (): Finding => well('node', `${process.version} on ${process.platform}-${process.arch}`)
+const nodeVersionMin = '26.15.1'
+
+/** The loader has refused the major versions before 26. Bun and Deno report a version of Node.js that they do not contain. */
+export function nodeFinding({ node, bun, deno }: NodeJS.Dict<string> = process.versions): Finding {
+  const text = `v${node} on ${process.platform}-${process.arch}`
+  if (bun || deno || nodeVersionMin.localeCompare(String(node), 'en', { numeric: true }) <= 0) return well('node', text)
+  return bad(
+    'node',
+    `${text} has a critical fault in JSON.parse (CVE-2026-143945): malformed JSON, as from a client, can crash the ` +
+      `process or run code in it. Upgrade to Node.js ${nodeVersionMin} or later`
+  )
+}
 
 async function addonFinding(): Promise<Finding> {
   try {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import type { Finding } from '../../../server/cli/doctor/finding.ts'
-import { fileSystemType } from '../../../server/cli/doctor/machine.ts'
+import { fileSystemType, nodeFinding } from '../../../server/cli/doctor/machine.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { needsProc, skipUnless } from '../../support/skip.ts'
 import { run as varve } from './support/in-process.ts'
@@ -28,6 +28,19 @@ const doctor = async (dir: string) => {
 }
 
 describe('doctor', () => {
+  test.each(['26.0.0', '26.9.0', '26.15.0'])('reports the fault in JSON.parse of Node.js %s', (node) => {
+    const text = expect.stringMatching(/JSON\.parse .*CVE-2026-143945.* 26\.15\.1 or later/)
+    expect(nodeFinding({ node })).toEqual({ name: 'node', state: 'bad', text })
+  })
+
+  test.each([
+    { node: '26.15.1' },
+    { node: '26.100.0' },
+    { node: '27.0.0' },
+    { node: '26.3.0', bun: '1' },
+    { node: '26.3.0', deno: '2' }
+  ])('accepts %o', (versions) => expect(nodeFinding(versions).state).toBe('ok'))
+
   test('reports no problem for a healthy machine and database', async () => {
     const { code, ok, findings, of } = await doctor(data)
     expect([code, ok]).toEqual([0, true])
