@@ -40,6 +40,14 @@ const v8 = () => process.getBuiltinModule('node:v8')
 
 let limits: { readonly allBytes: number; readonly oldBytes: number } | undefined
 
+/** Undefined if a flag such as --max-heap-size has raised V8's limit, which `resourceLimits` does not show. */
+function oldMibOfWorker(limitBytes: number): number | undefined {
+  const { resourceLimits } = process.getBuiltinModule('node:worker_threads')
+  const { maxOldGenerationSizeMb: oldMib = 0, maxYoungGenerationSizeMb: youngMib = 0 } = resourceLimits
+  // V8 rounds the young generation up, to at most twice its size.
+  return limitBytes <= (oldMib + 2 * youngMib) * mib + youngBytesMin ? oldMib : undefined
+}
+
 function limitsOfHeap(): NonNullable<typeof limits> {
   if (limits !== undefined) return limits
   const limitBytes = v8().getHeapStatistics().heap_size_limit
@@ -47,7 +55,7 @@ function limitsOfHeap(): NonNullable<typeof limits> {
   const youngBytes = Math.max(youngBytesMin, Math.min(96 * mib, (availableMemoryBytes() * 24) / 1_024))
   const givenMib =
     Number([...nodeFlags().matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1]) ||
-    process.getBuiltinModule('node:worker_threads').resourceLimits.maxOldGenerationSizeMb ||
+    oldMibOfWorker(limitBytes) ||
     Number.POSITIVE_INFINITY
   const oldBytes = Math.min(Math.max(limitBytes / 2, limitBytes - youngBytes), givenMib * mib)
   limits = { allBytes: Math.min(limitBytes, oldBytes + youngBytesMin), oldBytes }

@@ -19,6 +19,12 @@ test.each([
   expect([stdout, stderr]).toEqual(['64 true false\n', ''])
 })
 
+test('a flag that overrides the limits of a worker counts', async () => {
+  const args = ['--max-heap-size=1000', '-e', inWorker({ maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 48 })]
+  const { stdout } = await runNode(args, { env: { NODE_OPTIONS: '', NO_COLOR: '1' } })
+  expect(Number.parseFloat(stdout)).toBeGreaterThan(800)
+})
+
 test('the default heap does not include its young generation', async () => {
   const program = `${importing}.then((heap) => {
     const worker = new worker_threads.Worker('setInterval(() => {}, 1000)', { eval: true })
