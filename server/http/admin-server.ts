@@ -12,6 +12,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
 import type { Socket } from 'node:net'
+import { highWaterMark } from '../base/net/connection.ts'
 import { keepAliveOptions } from '../base/net/keep-alive.ts'
 import { TlsAcceptor, type TlsOptions } from '../base/net/tls.ts'
 import type { Answer } from './answer.ts'
@@ -57,8 +58,6 @@ const timeoutMs = 5_000
 /** A request of the REST API may have a long body. */
 const restTimeoutMs = 60_000
 const headerBytesMax = 8 * 2 ** 10
-/** A body that waits for memory holds one read of its socket. With the default of Node.js it would hold two. */
-const highWaterMark = 16 * 2 ** 10
 
 const ownPaths = /^\/(livez|readyz|canstop|clusterz|metrics|console(\/.*)?)(\?|$)/
 const restIsOff = JSON.stringify({ error: 'ERR Redis over HTTP is off. Turn it on with http.rest (--http-rest).' })

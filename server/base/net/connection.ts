@@ -36,6 +36,12 @@ export interface Connection {
   once(event: 'close', listener: () => void): unknown
 }
 
+/**
+ * The highWaterMark of accepted sockets of Node.js. No limit counts what a paused socket has read: up to this much, and
+ * one further read. With the default of Node.js, that would be two whole reads.
+ */
+export const highWaterMark: number = 16 * 2 ** 10
+
 /** A source of connections. */
 export interface Listener {
   readonly address: Address | undefined

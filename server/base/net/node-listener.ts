@@ -1,6 +1,6 @@
 // NodeListener: accepts connections with Node's own sockets. It is used for TLS, and on systems without the reactor.
 import { createServer, type Server, type Socket } from 'node:net'
-import type { Address, ListenAddress, ListenEvents, Listener } from './connection.ts'
+import { type Address, highWaterMark, type ListenAddress, type ListenEvents, type Listener } from './connection.ts'
 
 interface NodeListenEvents extends Omit<ListenEvents, 'onConnection'> {
   readonly onConnection: (socket: Socket) => void
@@ -15,7 +15,7 @@ export class NodeListener implements Listener {
 
   /** Rejects with the system's error if the address cannot be used. */
   static async listen({ onConnection, onFault, ...place }: ListenAddress & NodeListenEvents): Promise<NodeListener> {
-    const server = createServer({ allowHalfOpen: true }, onConnection)
+    const server = createServer({ allowHalfOpen: true, highWaterMark }, onConnection)
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)
       server.listen(place, resolve)

@@ -4,9 +4,11 @@
 //    there is `onPlain`.
 // 2. A connection keeps the certificate with which it began.
 import type { Socket } from 'node:net'
+import { getDefaultHighWaterMark, setDefaultHighWaterMark } from 'node:stream'
 import { createServer, type SecureContextOptions, type TLSSocket, type Server as TlsServer } from 'node:tls'
 import type { CertificateFiles } from './certificate-files.ts'
 import { type CertificatePaths, readCertificates } from './certificates.ts'
+import { highWaterMark } from './connection.ts'
 
 /**
  * The steps in which a running cluster turns TLS on. `allow` and `prefer` also accept connections without TLS, and with
@@ -108,7 +110,7 @@ export class TlsAcceptor {
       socket.off('readable', readStart)
       socket.unshift(start)
       clearTimeout(timer)
-      if (start[0] === handshakeByte) this.#tls.emit('connection', socket)
+      if (start[0] === handshakeByte) this.#beginHandshake(socket)
       else {
         this.#waiting.delete(peer)
         socket.off('end', destroy)
@@ -117,6 +119,17 @@ export class TlsAcceptor {
     }
     socket.on('readable', readStart)
     socket.once('end', destroy)
+  }
+
+  /** A TLS server does not pass the option `highWaterMark` to its sockets. It makes each socket within this call. */
+  #beginHandshake(socket: Socket): void {
+    const before = getDefaultHighWaterMark(false)
+    setDefaultHighWaterMark(false, highWaterMark)
+    try {
+      this.#tls.emit('connection', socket)
+    } finally {
+      setDefaultHighWaterMark(false, before)
+    }
   }
 
   /** Closes all connections that are still in their handshake. */

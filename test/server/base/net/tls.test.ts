@@ -2,11 +2,15 @@
 // certificates.
 import { once } from 'node:events'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { connect as connectPlain, type Socket } from 'node:net'
 import { join } from 'node:path'
+import { getDefaultHighWaterMark } from 'node:stream'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { CertificateFiles } from '../../../../server/base/net/certificate-files.ts'
-import type { TlsOptions } from '../../../../server/base/net/tls.ts'
+import type { Address } from '../../../../server/base/net/connection.ts'
+import { NodeListener } from '../../../../server/base/net/node-listener.ts'
+import { TlsAcceptor, type TlsOptions } from '../../../../server/base/net/tls.ts'
 import type { Server } from '../../../../server/start/server.ts'
 import { scratch } from '../../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../../support/skip.ts'
@@ -47,6 +51,22 @@ describe.runIf(
     const requests = Buffer.concat([...Array(1_000).fill(respOf('ECHO', value)), respOf('QUIT')])
     await new Promise((resolve) => socket.write(requests, resolve))
     expect((await allOf(socket)) === `${`$20000\r\n${value}\r\n`.repeat(1_000)}+OK\r\n`).toBe(true)
+  })
+
+  test.each(['with', 'without'])('a socket %s TLS buffers 16 KiB in each direction', async (mode) => {
+    const { promise: accepted, resolve } = Promise.withResolvers<Socket>()
+    const acceptor = new TlsAcceptor(tlsOf(), { handshakeMs: 60_000, onSecure: resolve, onPlain: resolve })
+    const onConnection = (socket: Socket) => acceptor.accept(socket)
+    const listener = await NodeListener.listen({ host: '127.0.0.1', port: 0, onConnection, onFault: () => {} })
+    const before = getDefaultHighWaterMark(false)
+    const place = { ...listener.address, ca: readFileSync(certificates.ca.cert) } as Address
+    const client = mode === 'with' ? connect(place) : connectPlain(place)
+    client.on('error', () => {}).write('PING')
+    const socket = await accepted
+    for (const each of [client, socket]) each.destroy()
+    await listener.close()
+    expect([socket.readableHighWaterMark, socket.writableHighWaterMark]).toEqual([2 ** 14, 2 ** 14])
+    expect(getDefaultHighWaterMark(false)).toBe(before)
   })
 
   test('both protocols work over TLS', async () => {
