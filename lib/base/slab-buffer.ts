@@ -6,6 +6,13 @@ interface BufferClass {
 /** The class that Buffer.prototype.subarray constructs. Constructing it directly skips the argument checks of subarray. */
 export const SlabBuffer = (Buffer as unknown as Record<symbol, BufferClass>)[Symbol.species] as BufferClass
 
+/** A copy for bytes that are kept for long. In Node's pool, it would keep up to 64 KiB in memory. */
+export function ownCopy(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+  return copy
+}
+
 /** Uninitialised bytes from slabs, each of which stays in memory as long as any of its buffers. */
 export class SlabAllocator {
   /** The slab of the last `take`, its memory, and a view that stores four bytes at once. */

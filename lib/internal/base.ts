@@ -57,7 +57,7 @@ export { checkNoneUpdating, checkNotUpdating, runningUpdates } from '../base/run
 export { secretAssignment, withoutCredentials, withoutSecrets } from '../base/secrets.ts'
 export { boundsIn, rangeNames } from '../base/selection.ts'
 export { sizeText } from '../base/size-text.ts'
-export { allocateKey, SlabBuffer } from '../base/slab-buffer.ts'
+export { allocateKey, allocatorOf, ownCopy, SlabBuffer } from '../base/slab-buffer.ts'
 export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter } from '../base/slices.ts'
 export {
   atOnce,

@@ -2,6 +2,7 @@
 // record on disk (native/core/wal/format.h).
 
 import { noBytes } from '../../base/empty.ts'
+import { allocatorOf } from '../../base/slab-buffer.ts'
 import { newBuffer } from '../../bytes/buffer.ts'
 import { frameEndBytes, frameStartBytes } from '../../bytes/frame.ts'
 
@@ -38,12 +39,13 @@ const kindOf = (number: number): EntryKind => (number === 1 ? 'batches' : number
 
 export const emptyBody: EntryBody = { kind: 'noop', timeMs: 0, operations: 0, payload: noBytes }
 
-/** Buffer.allocUnsafe takes the memory of shorter buffers from a pool. */
-const pooledBytesMax = Buffer.poolSize >>> 1
+/** A member caches thousands of entries. In Node's pool, among the buffers of requests, each could keep 64 KiB in memory. */
+const slabFrameBytesMax = 4 * 2 ** 10
+const allocateFrame = allocatorOf(8 * slabFrameBytesMax)
 
 export function framed(payload: Uint8Array): Buffer {
   const bytes = frameStartBytes + payload.length + frameEndBytes
-  const frame = bytes < pooledBytesMax ? Buffer.allocUnsafe(bytes) : newBuffer(bytes)
+  const frame = bytes <= slabFrameBytesMax ? allocateFrame(bytes) : newBuffer(bytes)
   frame.set(payload, frameStartBytes)
   return frame
 }

@@ -4,6 +4,7 @@
 // after a dot. These are masked by standard text of the same length, and read from the original by their position.
 // Numbers are read from there too, so they keep their digits.
 import { JSONPathError, type JSONPathQuery, jsonpath, type Token, TokenKind } from 'json-p3'
+import { ownCopy } from '../../base/slab-buffer.ts'
 import { atOnce } from '../../base/source.ts'
 import { type JsonValue, rootNode } from '../document.ts'
 import { JsonError, jsonLimits } from '../limits.ts'
@@ -57,8 +58,11 @@ type Expression = jsonpath.expressions.FilterExpression
 const tokens =
   /"(?:[^"\\]|\\.)*"?|'(?:[^'\\]|\\.)*'?|(\.+)([\w\-`~+#%$^/:\u0080-\uffff]+)|\.+(?=\[)|\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|=~|[[\]()]|![!\s]*/gs
 
-export const literalOf = (json: string): JsonValue => ({
-  document: atOnce(parseDocument(Buffer.from(json), new Meter())),
+/** For the parts of a path, which may stay in a cache. */
+const keptBytesOf = (json: string): Buffer => ownCopy(Buffer.from(json))
+
+export const literalOf = (json: string, bytesOf: (json: string) => Buffer = Buffer.from): JsonValue => ({
+  document: atOnce(parseDocument(bytesOf(json), new Meter())),
   node: rootNode
 })
 
@@ -119,7 +123,7 @@ class PathParser {
     const { NameSelector, IndexSelector, SliceSelector, FilterSelector } = jsonpath.selectors
     if (selector instanceof NameSelector) {
       const name = selector.token.kind === TokenKind.NAME ? this.#originalOf(selector.token) : selector.name
-      return { kind: 'name', name, quoted: Buffer.from(JSON.stringify(name)) }
+      return { kind: 'name', name, quoted: keptBytesOf(JSON.stringify(name)) }
     }
     if (selector instanceof IndexSelector) return { kind: 'index', index: selector.index }
     if (selector instanceof FilterSelector)
@@ -159,7 +163,7 @@ class PathParser {
     const { FilterExpressionLiteral, StringLiteral, FunctionExtension } = jsonpath.expressions
     const { token } = expression
     if (expression instanceof StringLiteral)
-      return { kind: 'literal', value: literalOf(JSON.stringify(expression.value)) }
+      return { kind: 'literal', value: literalOf(JSON.stringify(expression.value), keptBytesOf) }
     if (expression instanceof FunctionExtension) {
       const [argument] = expression.args as [Expression]
       if (expression.name === 'length') return { kind: 'length', of: this.#operandOf(argument) }
@@ -167,7 +171,7 @@ class PathParser {
       if (expression.name === 'value') return this.#queryOf(argument)
     }
     if (!(expression instanceof FilterExpressionLiteral)) return this.#queryOf(expression)
-    return { kind: 'literal', value: this.#at(token, () => literalOf(this.#originalOf(token))) }
+    return { kind: 'literal', value: this.#at(token, () => literalOf(this.#originalOf(token), keptBytesOf)) }
   }
 
   #queryOf(expression: Expression): Query {

@@ -93,13 +93,6 @@ export function ownCopies(parts: readonly Buffer[]): Buffer[] {
   })
 }
 
-/** `ownCopies` for one part that is kept for long. A copy in Node's pool would keep up to 64 KiB in memory. */
-export function ownCopy(part: Buffer): Buffer {
-  const copy = Buffer.allocUnsafeSlow(part.length)
-  copy.set(part)
-  return copy
-}
-
 /** Whether the bytes are this latin1 text. For a short text, that is faster than making a string of them. */
 export function spells(bytes: Uint8Array, text: string, start = 0, end = bytes.length): boolean {
   if (end - start !== text.length) return false

@@ -1,5 +1,6 @@
 // Outbox: passes the encoded output of a connection to its socket. While the connection is being served, the output is
 // held back until the end of the turn, so that all connections send together. While the socket is full, it waits here.
+import { ownCopy } from '../../../lib/internal/base.ts'
 import type { Connection } from '../../base/net/connection.ts'
 import { type HeldOutput, turn } from '../../base/net/turn.ts'
 import { longBytes } from '../../base/protocol/reply.ts'
@@ -96,7 +97,9 @@ export class Outbox implements HeldOutput {
 
   #write(bytes: Buffer): boolean {
     this.#writeHeld()
-    if (bytes.length <= longBytes) return this.#socket.write(bytes)
+    // A socket of Node.js keeps the buffers that wait in it, and each short one would keep Node's pool in memory.
+    const isKept = this.#socket.copies === undefined && bytes.length <= shortBytes && this.#socket.writableLength > 0
+    if (bytes.length <= longBytes) return this.#socket.write(isKept ? ownCopy(bytes) : bytes)
     return this.#socket.write(bytes, () => this.#store.discard(bytes))
   }
 }

@@ -261,9 +261,13 @@ export class WasmStack implements Stack {
 const double = new Float64Array(1)
 const halves = new Uint32Array(double.buffer)
 
-/** Short copies are views of Node's pool of buffers, which is never reused. */
-export function copyOf(bytes: Buffer, start: number, length: number): Buffer {
-  const copy = Buffer.allocUnsafe(length)
+/** By default, short copies are views of Node's pool of buffers, which is never reused. */
+export function copyOf(
+  bytes: Buffer,
+  start: number,
+  length: number,
+  copy: Buffer = Buffer.allocUnsafe(length)
+): Buffer {
   if (length > 48) bytes.copy(copy, 0, start, start + length)
   else for (let i = 0; i < length; i++) copy[i] = bytes[start + i] as number
   return copy

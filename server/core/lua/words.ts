@@ -1,5 +1,6 @@
 // Words: the arguments of `redis.call` as buffers. A script passes the same names of commands, keys and fields again and again,
 // and to compare their bytes is several times faster than to allocate a buffer. So recent words are shared, and must never change.
+import { allocatorOf } from '../../../lib/internal/base.ts'
 import { bytesOfText, numberText } from '../../base/protocol/number-text.ts'
 import type { WordReader } from './libraries/redis.ts'
 import { types } from './stack.ts'
@@ -7,6 +8,8 @@ import { copyOf, type WasmStack } from './wasm-stack.ts'
 
 const keptMax = 1_024
 const keptBytesMax = 48
+/** Each kept word may keep its slab in memory, so the slabs are far smaller than Node's pool. */
+const allocateWord = allocatorOf(4 * 2 ** 10)
 
 /** As since Redis 7.2, a large integer gets no exponent, with which commands would refuse it. */
 export function argumentText(value: number): string {
@@ -31,7 +34,8 @@ export class Words implements WordReader {
     stack.charge(length, 32)
     const { bytes, words } = stack.sandbox
     const isSame = this.#store(index, words, (string + 16) >> 2, length)
-    if (!isSame || this.#kept[index]?.length !== length) this.#kept[index] = copyOf(bytes, string + 16, length)
+    if (!isSame || this.#kept[index]?.length !== length)
+      this.#kept[index] = copyOf(bytes, string + 16, length, allocateWord(length))
     return this.#kept[index]
   }
 

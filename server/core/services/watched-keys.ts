@@ -1,8 +1,9 @@
 // WatchedKeys: the keys that one connection watches. A key has changed if its entry has another sequence than at WATCH,
 // if its slot has another epoch, or if the store has touched its watch (store/watches.ts).
 
+import { ownCopy } from '../../../lib/internal/base.ts'
 import { clientHeapBytesMax } from '../../base/protocol/long-arguments.ts'
-import { heldBytesMin, ownCopy, requestSetting } from '../../base/protocol/request.ts'
+import { heldBytesMin, requestSetting } from '../../base/protocol/request.ts'
 import type { Ownership } from '../../base/topology/shards/ownership.ts'
 import { readEntries } from '../store/reading.ts'
 import { type Entry, type Key, type Reads, StoreError } from '../store/store.ts'

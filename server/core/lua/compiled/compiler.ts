@@ -1,5 +1,6 @@
 // Compiles the bytecode of a script to closures and loads (calls.ts). No source text is generated. An instruction
 // outside of the subset gives a run up only if the run reaches it. `r` is the array of registers.
+import { ownCopy } from '../../../../lib/internal/base.ts'
 import type { Scalar } from '../stack.ts'
 import { type Instruction, type Operation, type Prototype, prototypeOf } from './bytecode.ts'
 import { all, type Code, call, type Frame, loadOf, noLoad, returned, type Step, suspended } from './calls.ts'
@@ -65,7 +66,7 @@ function sharedValue(constant: Scalar, strings: Map<string, Bytes>): Value {
   // V8 stores an integer without a box only if it was computed as one.
   if (typeof constant === 'number') return Object.is(constant | 0, constant) ? constant | 0 : constant
   if (typeof constant !== 'string') return constant
-  if (!strings.has(constant)) strings.set(constant, new Bytes(Buffer.from(constant, 'latin1'), constant))
+  if (!strings.has(constant)) strings.set(constant, new Bytes(ownCopy(Buffer.from(constant, 'latin1')), constant))
   return strings.get(constant)
 }
 

@@ -3,10 +3,10 @@
 // (connection/reply-writer.ts). So is one whose patterns take too long to match, because a delivery cannot pause.
 
 import { setImmediate } from 'node:timers'
-import { unsliced, type WorkCounter } from '../../../../lib/internal/base.ts'
+import { ownCopy, unsliced, type WorkCounter } from '../../../../lib/internal/base.ts'
 import { globMatchesWithin, type MatchBudget, stepsPerUnit } from '../../../base/protocol/glob.ts'
 import { integerReply, missing, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
-import { ownCopies, ownCopy } from '../../../base/protocol/request.ts'
+import { ownCopies } from '../../../base/protocol/request.ts'
 import type { Access } from '../../auth/access.ts'
 
 export interface Subscriber {

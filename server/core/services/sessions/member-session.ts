@@ -40,14 +40,14 @@ export function memberRequestId(
   { user, version }: Sender,
   attempt: Attempt
 ): RequestId {
-  const key = keyOf(incarnation, number)
   return {
     sessionId: incarnation,
     number,
     floor: number,
     user,
     version,
-    step: (workspace) => new MemberStep(workspace, key, attempt)
+    // The key is made for each step, because it would keep Node's pool of buffers in memory during the wait.
+    step: (workspace) => new MemberStep(workspace, keyOf(incarnation, number), attempt)
   }
 }
 

@@ -7,6 +7,7 @@ import { noop, textOf } from '../../../../lib/internal/base.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { argument, keysOf, wordOf } from '../../../base/protocol/description.ts'
 import { arrayReply, integerReply, missing, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
+import { ownCopies } from '../../../base/protocol/request.ts'
 import { canObserveKey } from '../../auth/access.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'
 import type { ObservedClient, ObservedRequest, Observer } from '../observers.ts'
@@ -185,7 +186,8 @@ export class Tracker implements Tracked {
       ?.map((text) => Buffer.from(text, 'latin1'))
       .filter((key) => mayRead(caller, key) && mayRead(receiver ?? caller, key))
     if (keys?.length === 0) return
-    const list = keys === undefined ? missing : arrayReply(keys.map(valueReply))
+    // A slow client may hold the message for long.
+    const list = keys === undefined ? missing : arrayReply(ownCopies(keys).map(valueReply))
     if (receiver === undefined || receiver.link.hasEnded) {
       if (caller.version === 3) caller.push(pushOf(['tracking-redir-broken'], integerReply(redirect)))
     } else if (receiver.version === 3) receiver.push(pushOf(['invalidate'], list))
