@@ -86,7 +86,9 @@ test('a regular expression matches what that of JavaScript matches', () => {
   for (let round = 0; round < rounds; round++) {
     const [source, flag, text] = [pattern(2), oneOf([...'ims']), some(5, () => oneOf([...'aab1é\n'])).join('')]
     const regex = atOnce(Regex.compile(`(?${flag})${source}`, new Meter()))
-    const expected = [source, `(?<![^])(?:${source})(?![^])`].map((each) => new RegExp(each, `u${flag}`).test(text))
+    // With the flag s, V8 14.6 misses matches of a few patterns that repeat a dot.
+    const [plain, flags] = flag === 's' ? [source.replaceAll('.', '(?:.|\\n)'), 'u'] : [source, `u${flag}`]
+    const expected = [plain, `(?<![^])(?:${plain})(?![^])`].map((each) => new RegExp(each, flags).test(text))
     expect(
       [false, true].map((isWhole) => atOnce(regex.test(Buffer.from(text), isWhole))),
       `${source} ${text}`
