@@ -112,7 +112,7 @@ const guard = (table, slot) =>
     [op.get, 0, ...slot, ...constant(0), op.call, imports.checkWrite[1], op.drop]
   )
 
-/** Marks the card of a store whose address and value are on the stack. */
+/** Returns instructions that set the card of the address that a store writes. They leave its operands on the stack. */
 function mark({ code, operands: [, offset] }, spare, heapBytes) {
   const value = leb(spare + 1 + i32 - storedTypes[code - 0x36])
   const card = [op.get, ...leb(spare), ...constant(offset), 0x6a, ...constant(cardBits), 0x76]
@@ -131,7 +131,7 @@ function mark({ code, operands: [, offset] }, spare, heapBytes) {
   ]
 }
 
-/** Burns fuel for a copy or a fill whose operands are on the stack, and marks all cards that it writes. */
+/** The same for all bytes of a `memory.copy` or `memory.fill`. They also lower the fuel by 1 for each 32 bytes. */
 function markRange(spare, heapBytes) {
   const [address, source, length, card] = [0, 1, 5, 6].map((i) => leb(spare + i))
   const cardOf = (value) => [...value, ...constant(cardBits), 0x76]
