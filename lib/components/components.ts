@@ -51,6 +51,7 @@ import { Evictors } from '../eviction/evictors.ts'
 import type { CacheBounds, EvictorOptions } from '../eviction/types.ts'
 import { type Environment, limits, type Settings, systemClock } from '../options/options.ts'
 import { settingsWith } from '../options/stored-options.ts'
+import { Activation } from './activation.ts'
 import { budgetOf } from './memory-budget.ts'
 import type { AccessRules, Admin, ConditionalWrites, OpenMode } from './open-mode.ts'
 import type { Recovered } from './recovery.ts'
@@ -95,6 +96,7 @@ export class Components {
   readonly spaces: Spaces
   readonly orphanGc: OrphanGc = new OrphanGc(this)
   readonly shortRun: ShortRun = new ShortRun(this)
+  readonly activation = new Activation()
   readonly closeDeadline = new CloseDeadline()
   readonly turn = new Turn()
   readonly slabs = new Slabs()
@@ -199,6 +201,8 @@ export class Components {
   }
 
   #startBackgroundWork(): void {
+    if (this.#isMember) this.activation.activate()
+    else this.activation.activateLater()
     if (this.#isMember) void this.log.prepare().catch(() => undefined)
     if (this.#isMember || this.tree.pressure() !== 'none' || hasQuickCompactions(this)) this.scheduler.wake()
     else this.scheduler.wakeSoon()
@@ -444,6 +448,7 @@ export class Components {
   beginClosing(): void {
     this.spaces.blocked.endHolds()
     this.isClosed = true
+    this.activation.end()
     this.shortRun.beginClosing()
     this.#collections?.endWaits()
     this.#history?.wake()
@@ -527,6 +532,7 @@ export class Components {
   checkWritable(): void {
     this.#checkMayWrite()
     this.shortRun.hasWritten = true
+    if (!this.activation.isActive) this.activation.activate()
   }
 
   /** `checkWritable` for the writes of background work. */
