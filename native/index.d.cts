@@ -185,6 +185,8 @@ declare namespace native {
    * `bytes` is copied during the call.
    */
   function append(executor: Executor, file: AppendFile, bytes: Uint8Array, syncs?: boolean): Job<void>
+  /** Opens an existing file and appends to it without a sync, on the calling thread. */
+  function appendNow(fs: FileSystem, path: string, bytes: Uint8Array): AppendFile
 
   /** `crc`: the CRC-32C of the whole file. */
   type FileSum = { bytes: number; crc: number }
@@ -449,12 +451,17 @@ declare namespace native {
   type ReplayRequest = recovery.ReplayRequest
   type ReplayResult = recovery.ReplayResult
   /**
-   * Lane `compact`. Reads the log of an earlier process, and applies the entries above `flushedIndex` to `memtable`.
-   * The engine gets this log when the outcome is delivered. The old segments stay part of it until dropSegments. With
-   * `copyTo`, `copyTo.segment` becomes the active segment, and entries that may not have been on disk are copied there
-   * and synced.
+   * Lane `read`. Reads the log of an earlier process, and applies the entries above `flushedIndex` to `memtable`.
+   * The engine gets this log when the outcome is delivered. The old segments stay part of it until dropSegments. It
+   * can be appended to after restartJob or resumeWal.
    */
   function replayJob(engine: Engine, request: ReplayRequest): Job<ReplayResult>
+  /**
+   * Lane `disk`. Continues a replayed log in a new segment. Entries that may not have been on disk are copied there and
+   * synced. The result has the replaced segments, whose files must be removed, not reused. REQUIRES: nothing else uses
+   * the engine meanwhile.
+   */
+  function restartJob(engine: Engine, request: RestartRequest): Job<string[]>
   /** Lane `disk`. Returns a text with one line for each record. */
   function describeSegment(executor: Executor, fs: FileSystem, path: string): Job<string>
 
@@ -732,6 +739,7 @@ declare namespace native {
    * damage.
    */
   function salvageTable(executor: Executor, fs: FileSystem, request: structures.TableSalvageRequest): Job<TableSalvage>
+  type RestartRequest = recovery.RestartRequest
   type LostRecords = recovery.LostRecords
   type WalSalvage = recovery.WalSalvage
   /** Applies every readable record of a damaged log to `memtable`, where replayJob would fail; see salvage/wal.h. */

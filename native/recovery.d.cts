@@ -20,8 +20,16 @@ declare namespace recovery {
     /** Also applies no entries above the commit index of the log's hard state. */
     onlyCommitted?: boolean
     memtable: native.Memtable
-    /** The segment for new records, and its identity. null: the database is opened read-only. */
-    copyTo: ({ segment: native.Segment; number: number; id: Uint8Array; life: Uint8Array } & SegmentMerging) | null
+    /** No other process appends to the log, and this one will continue it. */
+    isOwner?: boolean
+  }
+  /** The segment for new records, and its identity. */
+  interface RestartRequest extends SegmentMerging {
+    segment: native.Segment
+    number: number
+    id: Uint8Array
+    life: Uint8Array
+    flushedIndex: number
   }
   /** See SegmentMerging in wal/wal.h. */
   interface SegmentMerging {
@@ -40,6 +48,8 @@ declare namespace recovery {
     membershipIndex: number
     /** Segments of the request that are not part of the resulting log. Their files must be removed, not reused. */
     unused: string[]
+    /** Only with `isOwner`: the log is as closing has left it, so resumeWal may continue it. */
+    canResume: boolean
     cut: { file: string; offset: number; reason: string } | null
   }
   interface LostSpan {

@@ -16,12 +16,14 @@ declare module './index.cjs' {
    * NO_SPACE: the log is unchanged, but the segment cannot be used any more.
    */
   function activateSegment(engine: Engine, segment: Segment, number: number, id: Uint8Array, life: Uint8Array): void
+  /** Makes the last segment of a replayed log the active one. Waits for no sync. REQUIRES: `canResume`. */
+  function resumeWal(engine: Engine, reserveBytesMax: number): void
   /** The size of the header and the records; 0 before activateSegment. */
   function segmentBytes(segment: Segment): number
-  /** The headers and records of all segments and of the active one, and the active one with its reserved space. */
+  /** The headers and records of all segments and of the last one, and the last one with its reserved space. */
   function walSizes(engine: Engine): { usedBytes: number; activeUsedBytes: number; activeBytes: number }
-  /** Lane `disk`. Frees the reserved space of the active segment, unless writes are held. */
-  function trimWal(engine: Engine): Job<void>
+  /** Lane `disk`. Frees the reserved space of the active segment but for `spareBytes`, unless writes are held. */
+  function trimWal(engine: Engine, spareBytes: number): Job<void>
   /** Closes the files of the log until their next use. Returns false if some records are held or not on disk. */
   function closeWalFiles(engine: Engine): boolean
 

@@ -36,13 +36,17 @@ export function cgroupLimitBytes(read: (path: string) => string = fileTextOf): n
 }
 
 /** It is read once, because each `open` needs it. */
-let cgroupBytes: number | undefined
+let availableBytes: number | undefined
 
 /** The memory of the machine, or the limit of the container if that is lower. */
 export function availableMemoryBytes(): number {
-  cgroupBytes ??= process.platform === 'linux' ? cgroupLimitBytes() : Number.POSITIVE_INFINITY
   // If there is no limit, constrainedMemory returns 0 or a number larger than any memory.
-  return Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, cgroupBytes, totalmem())
+  availableBytes ??= Math.min(
+    process.constrainedMemory() || Number.POSITIVE_INFINITY,
+    process.platform === 'linux' ? cgroupLimitBytes() : Number.POSITIVE_INFINITY,
+    totalmem()
+  )
+  return availableBytes
 }
 
 /** A buffer of at least this size is freed as soon as it has been copied. */

@@ -45,7 +45,9 @@ async function closeOnce(components: Components): Promise<void> {
   if (components.archiver !== undefined) await components.archiver.close()
   await Promise.all(components.pins.live().map((pinned) => pinned.release()))
   components.pins.close()
-  if (recovered.manifest !== undefined) failure = await closeFiles(components, recovered.manifest)
+  const { manifest } = recovered
+  if (manifest?.hasBegun === false && !components.activation.isActive) await endVisit(components)
+  else if (manifest !== undefined) failure = await closeFiles(components, manifest)
   if (components.mode.leaveTree?.() !== true) release(components)
   if (components.temporary !== undefined) await components.temporary.remove()
   failure ??= writer.failure
@@ -70,6 +72,13 @@ function release({ cacheSize, tree, engine, recovered, environment }: Components
   if (recovered.lock !== undefined) native.release(recovered.lock)
   recovered.disk.release()
   native.release(environment.executor)
+}
+
+// Nothing was written, so the directory is as the previous `close` has left it.
+async function endVisit({ scheduler, log, crashGuard }: Components): Promise<void> {
+  await scheduler.close()
+  await log.close()
+  await crashGuard.close(true)
 }
 
 // Returns the first error.
@@ -99,8 +108,9 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
     await log.close()
     // A directory that was removed, or that another process has taken, is left as it is.
     if (isOwner && writer.failure === undefined) {
-      await log.trim()
       await recordSyncedIndex(components, manifest)
+      // This comes last, because it tells the next open that the directory was closed.
+      await log.trim()
     }
   } catch (error) {
     failure ??= error

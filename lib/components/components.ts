@@ -7,6 +7,7 @@ import type { Archiver } from '../backup/archive/writer/archiver.ts'
 import type { Interruption } from '../base/abort.ts'
 import { WakeSignal } from '../base/clock.ts'
 import type { DataFormat } from '../base/data-format.ts'
+import { noop } from '../base/empty.ts'
 import { VarveError } from '../base/errors.ts'
 import { type Emit, type EventName, type Events, logEvent } from '../base/events.ts'
 import type { RestClock } from '../base/rest.ts'
@@ -201,12 +202,15 @@ export class Components {
   }
 
   #startBackgroundWork(): void {
-    if (this.#isMember) this.activation.activate()
-    else this.activation.activateLater()
     if (this.#isMember) void this.log.prepare().catch(() => undefined)
-    if (this.#isMember || this.tree.pressure() !== 'none' || hasQuickCompactions(this)) this.scheduler.wake()
-    else this.scheduler.wakeSoon()
-    this.idleMaintenance.wake()
+    if (this.recovered.isResumed === true) this.activation.activateLater()
+    else this.activation.activate()
+    this.activation.whenActive(() => {
+      if (this.#isMember || this.tree.pressure() !== 'none' || hasQuickCompactions(this)) this.scheduler.wake()
+      else this.scheduler.wakeSoon()
+      this.idleMaintenance.wake()
+      if (this.recovered.isResumed === true) void this.log.dropReleased(this.tree.version.flushed.index).catch(noop)
+    })
     this.shortRun.begin()
   }
 
@@ -226,6 +230,7 @@ export class Components {
       directory,
       segmentBytes: recovered.segmentBytes,
       isMember: this.#isMember,
+      beginSession: recovered.isResumed === true ? () => this.#beginSession() : undefined,
       retention: recovered.retention,
       syncIntervalMs: settings.syncIntervalMs,
       nextNumber: this.nextNumber,
@@ -235,6 +240,13 @@ export class Components {
       isWriting: () => this.writer.isWriting,
       whenFree: (work) => this.writer.whenFree(work)
     })
+  }
+
+  // Whatever changes a file ends the visit, also a write that another thread or process has sent.
+  #beginSession(): Promise<void> | undefined {
+    const synced = this.recovered.manifest?.begin(this.nextNumber)
+    void Promise.resolve().then(() => this.activation.activate())
+    return synced
   }
 
   #makeHealth(): Health {
@@ -274,6 +286,7 @@ export class Components {
       tree,
       fileGc,
       manifest: recovered.manifest as Manifest,
+      begin: () => this.log.begin(),
       nextNumber: this.nextNumber,
       currentNumber: () => this.#nextNumber,
       provableIndex: this.provableIndex,

@@ -1,7 +1,7 @@
 // Recovery: opens a directory: CURRENT → manifest → tables → log. A new database takes the same path.
 //
-// Leftovers of a crash are cleaned up before the first write: the log continues in a new segment, the manifest in a new
-// file, and files that the manifest does not name are removed. A read-only open writes nothing.
+// A directory that `close` has left is *resumed*: nothing is written until the log or the manifest has something to
+// record (docs/internals/visits.md). Any other is *restarted* (restart.ts). A read-only open writes nothing.
 
 import native from '#native'
 import { restoreMissing } from '../backup/archive/restore/missing.ts'
@@ -22,28 +22,27 @@ import {
   manifestName,
   parseName,
   restoringName,
-  tableName,
-  walName
+  tableName
 } from '../disk/files.ts'
 import { Disk, isNotFound } from '../disk/fs.ts'
-import { checkIdentity, writeIdentity } from '../disk/identity.ts'
-import { outcome } from '../disk/jobs.ts'
-import { checkKeyNameIsFree, findKey, renewKeyCopies } from '../disk/key-files.ts'
+import { directoryIdOf, newIdentity, readIdentity } from '../disk/identity.ts'
+import { checkKeyNameIsFree, findKey, hasKeyCopies } from '../disk/key-files.ts'
 import { refuseOtherStore } from '../disk/other-stores.ts'
 import { inTurns } from '../disk/steps.ts'
-import { firstReservedBytes } from '../engine/log/log.ts'
+import { together } from '../disk/together.ts'
 import { type Applies, replay } from '../engine/log/replay.ts'
-import { mergingOf, trimReplayed } from '../engine/log/replayed-segments.ts'
+import { resumedRetention } from '../engine/log/replayed-segments.ts'
 import { Retention } from '../engine/log/retention.ts'
 import { renamed, withNewLineage, withSession } from '../engine/tree/lineage.ts'
 import { type OpenedTable, poolingOf } from '../engine/tree/lsm-tree.ts'
-import { currentManifest, Manifest, manifestSteps } from '../engine/tree/manifest.ts'
+import { currentManifest, Manifest, type ManifestFile, manifestSteps } from '../engine/tree/manifest.ts'
 import { openTables } from '../engine/tree/open-tables.ts'
 import { emptyVersion, type Version } from '../engine/tree/version.ts'
 import type { Environment, Settings } from '../options/options.ts'
-import { optionsAtOpen, settingsWith } from '../options/stored-options.ts'
+import { changesOptions, optionsAtOpen, settingsWith } from '../options/stored-options.ts'
 import { isUnset, unsetKey } from '../options/unset-keys.ts'
 import { createEngine } from './memory-budget.ts'
+import { type Continued, leftoversOf, type Replayed, restart } from './restart.ts'
 
 export interface Recovered {
   /** The disk that is bound to the directory until the database is closed. */
@@ -59,6 +58,10 @@ export interface Recovered {
   readonly memtable: native.Memtable
   /** undefined if the database is read-only. */
   readonly manifest: Manifest | undefined
+  /** Whether the log and the manifest continue in the files that `close` has left. */
+  readonly isResumed?: boolean
+  /** @see directoryIdOf. Undefined if the database is read-only. */
+  readonly directoryId?: string
   readonly nextNumber: number
   readonly segmentBytes: number
   /** The free space of the disk at the open, if it was measured. */
@@ -81,12 +84,16 @@ export type Role = 'standalone' | 'joining' | 'member' | 'unknown' | 'inspector'
 interface State {
   readonly version: Version
   readonly nextNumber: number
+  /** The file that states exactly this version; undefined if there is none. */
+  readonly file?: ManifestFile | undefined
 }
 
 /** Native handles to release if opening fails. */
 type Held = Set<native.Handle>
 
 interface Locked {
+  readonly disk: Disk
+  readonly directory: string
   readonly role: Role
   readonly lock: native.Lock
   readonly engine: native.Engine
@@ -103,12 +110,19 @@ export async function recover(
   const disk = await enter(new Disk(environment.fs, environment.executor), directory, settings)
   const held: Held = new Set<native.Handle>([disk.stored.fs, disk.fs])
   try {
-    const lock = await lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs)
-    held.add(lock)
-    if (role === 'standalone') await consultArchive(disk, directory, settings, environment)
+    const locking = lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs).then((lock) => {
+      held.add(lock)
+      return lock
+    })
+    // The disk serves calls in their order, so the survey follows the lock unless that has to wait.
+    const consults = role === 'standalone' && settings.archive !== undefined && mayCreate(settings)
+    if (consults || settings.lockTimeoutMs > 0) await locking
+    if (consults) await consultArchive(disk, directory, settings, environment)
+    const [lock, found] = await together([locking, survey(disk, directory, settings)])
+    if (!settings.readOnly) await removeSockets(disk, directory, found.names)
     const engine = createEngine(disk, settings)
     held.add(engine)
-    return await recoverLocked(disk, directory, settings, environment, { role, lock, engine, held })
+    return await recoverLocked({ disk, directory, role, lock, engine, held }, found, settings, environment)
   } catch (error) {
     for (const handle of [...held].reverse()) native.release(handle)
     throw error
@@ -122,10 +136,10 @@ async function consultArchive(
   settings: Settings,
   environment: Environment
 ): Promise<void> {
-  if (settings.archive === undefined || !mayCreate(settings)) return
   if (restoresIfMissing(settings)) return restoreMissing(disk, directory, settings, environment)
   const names = await disk.list(directory)
-  if (isNew(names) && !names.includes(restoringName)) await checkUnused(settings.archive, directory)
+  const { archive } = settings
+  if (archive !== undefined && isNew(names) && !names.includes(restoringName)) await checkUnused(archive, directory)
 }
 
 const isNew = (names: readonly string[]): boolean => !names.includes(currentName) && !names.some(holdsData)
@@ -136,12 +150,12 @@ const mayCreate = (settings: Settings): boolean =>
 // Opens the directory before it is locked, so that the lock and all files are in the same directory even if it is
 // renamed.
 export async function enter(outside: Disk, directory: string, settings: Settings): Promise<Disk> {
-  const isThere = (await outside.statIfThere(directory)) !== undefined
-  if (!isThere) {
+  const disk = await outside.hold(directory).catch(async (error: unknown) => {
+    if (!isNotFound(error)) throw error
     if (!mayCreate(settings)) throw noDatabase(directory)
     await makeDirectories(outside, directory)
-  }
-  const disk = await outside.hold(directory)
+    return outside.hold(directory)
+  })
   return settings.encryptionKey === undefined ? disk : disk.encrypted()
 }
 
@@ -177,113 +191,86 @@ async function chooseKey(
   disk.useKey(found ?? wrap(encryptionKey, random))
 }
 
-// These precede the first segment. Without the key line, an open without the key would remove it as unused.
-async function writeKeyAndIdentity(
-  disk: Disk,
-  directory: string,
-  names: string[],
-  { random }: Environment
-): Promise<void> {
-  if (disk.key !== undefined) await renewKeyCopies(disk, directory)
-  if (!names.includes(identityName)) await writeIdentity(disk, directory, random(16))
+/** What a locked directory shows without a key. The errors of the files count only once the key has been checked. */
+interface Survey {
+  readonly names: string[]
+  readonly stat: native.Stat
+  readonly freeBytes: number | undefined
+  readonly identity: Promise<string>
+  readonly current: Promise<string | undefined>
+}
+
+async function survey({ stored }: Disk, directory: string, { readOnly }: Settings): Promise<Survey> {
+  const identity = readIdentity(stored, directory)
+  const current = currentManifest(stored, directory)
+  const [names, stat, freeBytes] = await together([
+    stored.list(directory),
+    stored.stat(directory),
+    readOnly ? undefined : stored.freeBytes(directory).catch(() => undefined),
+    Promise.allSettled([identity, current])
+  ])
+  return { names, stat, freeBytes, identity, current }
+}
+
+// A shared process that is killed leaves these behind, also if it has only read.
+async function removeSockets(disk: Disk, directory: string, names: readonly string[]): Promise<void> {
+  for (const name of names.filter(isSocketName)) await disk.unlink(join(directory, name)).catch(() => undefined)
 }
 
 async function recoverLocked(
-  disk: Disk,
-  directory: string,
+  locked: Locked,
+  found: Survey,
   asked: Settings,
-  environment: Environment,
-  locked: Locked
+  environment: Environment
 ): Promise<Recovered> {
-  const { role, lock, engine, held } = locked
-  const names = await disk.list(directory)
+  const { disk, directory, role, lock, engine, held } = locked
+  const { names, freeBytes } = found
   if (mayHaveKey(names, asked)) await chooseKey(disk, directory, names, asked, environment)
-  if (names.includes(identityName)) await checkIdentity(disk, directory)
-  let state = await loadState(disk, directory, names, asked, role)
+  const storedIdentity = names.includes(identityName) ? await found.identity : undefined
+  let state = await loadState(disk, directory, names, asked, role, found.current)
   checkRole(role, state.version.member, directory, asked)
   if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
   const settings = settingsWith(asked, state.version.options)
   const walNumbers = numbersOf(names, 'wal')
-  const opened = await openOwnTables(locked, directory, state.version, settings)
-  state = { ...state, version: opened.version }
-  let nextNumber = numberAfter(names, state)
   const memtable = native.createMemtable(engine, settings.memtableBytes)
   held.add(memtable)
-  const room = await roomAt(disk, directory, settings)
+  const how = { applies: appliesOf(state.version, settings), isOwner: !settings.readOnly }
+  const [opened, { cut, unused, canResume, index, sequence }] = await together([
+    openOwnTables(locked, state.version, settings),
+    replay(engine, directory, walNumbers, state.version, memtable, how)
+  ])
+  const nextNumber = numberAfter(names, state)
+  const segmentBytes = segmentBytesOf(freeBytes, settings)
+  const read = { disk, role, engine, lock, ...opened, memtable, cut, segmentBytes, freeBytes }
+  if (settings.readOnly) return { ...read, manifest: undefined, nextNumber, retention: new Retention([], 0) }
 
-  let copyTo: native.ReplayRequest['copyTo'] = null
-  if (!settings.readOnly) {
-    await writeKeyAndIdentity(disk, directory, names, environment)
-    const place = { engine, disk, directory, held }
-    copyTo = await newSegment(place, nextNumber++, room.segmentBytes, state.version, settings, environment)
-  }
-  const applies = appliesOf(state.version, settings)
-  const replayed = await replay(engine, directory, walNumbers, state.version, memtable, copyTo, applies)
-  if (copyTo !== null) {
-    held.delete(copyTo.segment)
-    native.release(copyTo.segment)
-  }
-  let manifest: Manifest | undefined
-  let retention = new Retention([], 0)
-  if (!settings.readOnly) {
-    const number = nextNumber++
-    // The log was copied to a new segment and synced, and a torn end was cut off. So its present end is certain.
-    const syncedIndex = provable(state.version, native.walState(engine))
-    const lineage = withSession(state.version.lineage, native.walState(engine).sequence, environment.random)
-    if (role !== 'member') state = { ...state, version: { ...state.version, lineage } }
-    const version = { ...state.version, syncedIndex }
-    manifest = await Manifest.create(disk, directory, number, version, nextNumber)
-    try {
-      await removeOrphans(disk, directory, names, state.version, replayed.unused)
-      const log = { engine, disk, directory, walNumbers, isMember: version.member !== undefined }
-      retention = await trimReplayed(log, droppable(version), settings.historyBytes, settings.archive !== undefined)
-    } catch (error) {
-      await manifest.close()
-      throw error
-    }
-  }
+  const lineage = withSession(opened.version.lineage, sequence, environment.random)
+  const version = role === 'member' ? opened.version : { ...opened.version, lineage }
+  const replayed = { disk, directory, engine, names, walNumbers, unused, version, nextNumber, segmentBytes }
+  const identity = storedIdentity ?? newIdentity(environment.random)
+  const isClosed = canResume && version.syncedIndex === index && opened.version === state.version
+  const resumed =
+    isClosed && role === 'standalone' && storedIdentity !== undefined && state.file !== undefined
+      ? await resume(replayed, state.file, settings)
+      : undefined
   return {
-    disk,
-    role,
-    engine,
-    lock,
-    ...opened,
-    version: state.version,
-    memtable,
-    manifest,
-    nextNumber,
-    ...room,
-    retention,
-    cut: replayed.cut,
-    guardNames: manifest !== undefined && environment.outlastsProcess ? names.filter(isGuardName) : undefined
+    ...read,
+    ...(resumed ?? (await restart(replayed, identity, settings, environment))),
+    version,
+    isResumed: resumed !== undefined,
+    directoryId: directoryIdOf(found.stat, identity),
+    guardNames: environment.outlastsProcess ? names.filter(isGuardName) : undefined
   }
 }
 
-// Creates the segment to which the replay copies the end of the log.
-async function newSegment(
-  {
-    engine,
-    disk,
-    directory,
-    held
-  }: Pick<Locked, 'engine' | 'held'> & { readonly disk: Disk; readonly directory: string },
-  number: number,
-  segmentBytes: number,
-  version: Version,
-  { historyBytes, archive }: Settings,
-  { random }: Environment
-): Promise<NonNullable<native.ReplayRequest['copyTo']>> {
-  const bytes = version.member === undefined ? firstReservedBytes : segmentBytes
-  const segment = await outcome(native.createSegment(engine, join(directory, walName(number)), bytes, segmentBytes))
-  held.add(segment)
-  await disk.syncDirectory(directory)
-  return {
-    segment,
-    number,
-    id: random(16),
-    life: random(8),
-    ...mergingOf(segmentBytes, archive === undefined ? droppable(version) : 0, historyBytes)
-  }
+// Resolves to undefined if the other files need a restart.
+async function resume(replayed: Replayed, file: ManifestFile, settings: Settings): Promise<Continued | undefined> {
+  const { disk, directory, names, version, nextNumber } = replayed
+  if (names.some(leftoversOf(version, file.name))) return undefined
+  if (disk.key !== undefined && !(await hasKeyCopies(disk, directory))) return undefined
+  const retention = await resumedRetention(replayed, settings.historyBytes, settings.archive !== undefined)
+  const manifest = Manifest.resume(disk, directory, file, version, retention.outlivesProcess)
+  return { manifest, retention, nextNumber }
 }
 
 // Adds the given options to the stored ones, and begins a new lineage in a copy or after a repair. The manifest
@@ -296,10 +283,12 @@ async function stateForWriting(
   role: Role
 ): Promise<State> {
   const version = { ...state.version, options: optionsAtOpen(state.version.options, settings) }
-  if (version.lineage?.ended === undefined) return { ...state, version }
+  const { nextNumber } = state
+  const isStated = version.lineage !== undefined && !changesOptions(state.version.options, version.options)
+  if (version.lineage?.ended === undefined) return { version, nextNumber, file: isStated ? state.file : undefined }
   // All members that found a cluster without data must begin at the same position.
   if (role === 'joining' && version.flushed.index === 0)
-    return { ...state, version: { ...version, lineage: renamed(version.lineage, random) } }
+    return { nextNumber, version: { ...version, lineage: renamed(version.lineage, random) } }
   const number = numberAfter(names, state)
   const next = { version: withNewLineage(version, random), nextNumber: number + 1 }
   await (await Manifest.create(disk, directory, number, next.version, next.nextNumber)).close()
@@ -328,27 +317,10 @@ function appliesOf({ member }: Version, { readOnly }: Settings): Applies {
   return member === undefined || readOnly ? 'all' : 'none'
 }
 
-// Returns the index up to which the log is certainly on disk. If a later open finds a log that lacks one of these
-// entries, the log is damaged. In a cluster member, entries that are not committed do not count, because the group may
-// replace them by fewer entries.
-function provable({ member, flushed }: Version, { syncedIndex, hardCommit }: native.LogState): number {
-  return member === undefined ? syncedIndex : Math.min(syncedIndex, Math.max(flushed.index, hardCommit))
-}
-
-// Other members may need flushed entries from the log, but not those from before the database joined the group.
-function droppable({ member, flushed }: Version): number {
-  return member === undefined ? flushed.index : Math.min(flushed.index, member.sinceIndex)
-}
-
 // A segment has half the size of a memtable, and less on a small disk.
-async function roomAt(
-  disk: Disk,
-  directory: string,
-  { memtableBytes, readOnly }: Settings
-): Promise<Pick<Recovered, 'segmentBytes' | 'freeBytes'>> {
-  const free = readOnly ? undefined : await disk.freeBytes(directory).catch(() => undefined)
-  const most = Math.min(64 << 20, memtableBytes >>> 1, (free ?? Number.POSITIVE_INFINITY) / 32)
-  return { segmentBytes: Math.max(64 << 10, Math.floor(most)), freeBytes: free }
+function segmentBytesOf(freeBytes: number | undefined, { memtableBytes }: Settings): number {
+  const most = Math.min(64 << 20, memtableBytes >>> 1, (freeBytes ?? Number.POSITIVE_INFINITY) / 32)
+  return Math.max(64 << 10, Math.floor(most))
 }
 
 export async function loadState(
@@ -356,9 +328,10 @@ export async function loadState(
   directory: string,
   names: readonly string[],
   settings: Settings,
-  role: Role
+  role: Role,
+  current: Promise<string | undefined> = currentManifest(disk, directory)
 ): Promise<State> {
-  const name = await currentManifest(disk, directory)
+  const name = await current
   if (name === undefined) {
     if (names.includes(restoringName)) throw incompleteRestore(directory)
     const left = names.filter((one) => ['table', 'manifest'].includes(parseName(one).kind))
@@ -383,7 +356,8 @@ export async function loadState(
       offset: 0
     })
   }
-  const { version, nextNumber } = await inTurns(manifestSteps(path, await disk.readFile(path)))
+  const bytes = await disk.readFile(path)
+  const { version, nextNumber, tornBytes } = await inTurns(manifestSteps(path, bytes))
   const present = new Set(names)
   for (const { number } of version.levels.flat()) {
     if (present.has(tableName(number)) || (version.member !== undefined && role !== 'standalone')) continue
@@ -393,12 +367,13 @@ export async function loadState(
       offset: 0
     })
   }
-  return { version, nextNumber }
+  const firstBytes = bytes.indexOf(10) + 1
+  const file = tornBytes === 0 ? { name, firstBytes, editBytes: bytes.length - firstBytes } : undefined
+  return { version, nextNumber, file }
 }
 
 async function openOwnTables(
-  { role, engine, held }: Locked,
-  directory: string,
+  { role, engine, held, directory }: Locked,
   version: Version,
   { tableBytes }: Settings
 ): Promise<Pick<Recovered, 'version' | 'tables' | 'damaged'>> {
@@ -428,24 +403,6 @@ export function numbersOf(names: readonly string[], kind: string): number[] {
     .filter((name) => name.kind === kind)
     .map((name) => name.number)
     .sort((a, b) => a - b)
-}
-
-// Removes files that the manifest does not name. They are left behind by a crash that happens after a file was written
-// and before the manifest names it.
-async function removeOrphans(
-  disk: Disk,
-  directory: string,
-  names: readonly string[],
-  version: Version,
-  unused: readonly string[]
-): Promise<void> {
-  const live = new Set(version.levels.flat().map(({ number }) => tableName(number)))
-  const orphans = names.filter((name) => {
-    const { kind } = parseName(name)
-    return (kind === 'table' && !live.has(name)) || kind === 'manifest' || kind === 'temporary' || isSocketName(name)
-  })
-  for (const name of orphans) await disk.unlink(join(directory, name)).catch(() => undefined)
-  for (const path of unused) await disk.unlink(path).catch(() => undefined)
 }
 
 /** Completes the state of a database that has no lock and writes no files. */

@@ -7,12 +7,16 @@
 import native from '#native'
 import type { Scheduler } from '../engine/compaction/scheduler.ts'
 import type { Log } from '../engine/log/log.ts'
+import { shortSegmentBytes } from '../engine/log/replayed-segments.ts'
 import type { FileGc } from '../engine/tree/file-gc.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
 import { type FlushedState, fileBytesOf } from '../engine/tree/version.ts'
 import type { Writer } from '../engine/write/writer.ts'
+import type { Settings } from '../options/options.ts'
 
 export interface ShrinkingContext {
+  readonly settings: Pick<Settings, 'historyBytes'>
+  readonly recovered: { readonly segmentBytes: number }
   readonly log: Log
   readonly tree: LsmTree
   readonly writer: Writer
@@ -107,11 +111,18 @@ export function freezeBeforeClose(components: ShrinkingContext): void {
   if (native.memtableStats(components.tree.memtable).bytes > closeFlushBytes) components.rotate()
 }
 
+// The next run continues the last segment, and the history is shortened by whole segments.
+async function endLongSegment({ log, tree, settings, recovered }: ShrinkingContext): Promise<void> {
+  if (settings.historyBytes === 0 || tree.version.member !== undefined) return
+  await log.shrink(tree.version.flushed.index, shortSegmentBytes(recovered.segmentBytes, settings.historyBytes))
+}
+
 export async function shrinkAtClose(components: ShrinkingContext): Promise<void> {
   await components.log.stopReserving()
   if (isLogLong(components, longBytesMin.start)) await flushMemtable(components)
   // Without space for another segment the flushed one stays until the next open.
   await dropFlushed(components).catch(() => undefined)
+  await endLongSegment(components).catch(() => undefined)
   await finishQuickCompactions(components)
 }
 

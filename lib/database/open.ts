@@ -26,7 +26,6 @@ import { flag } from '../options/values.ts'
 import { openSharingProcess } from '../sharing/processes/sharing-process.ts'
 import { type Opens, threadOpens } from '../sharing/processes/thread-opens.ts'
 import { openLiveReader } from '../sharing/readers/live-reader.ts'
-import { sharedName } from '../sharing/rpc/messages.ts'
 import { openAttachedThread } from '../sharing/threads/attached-thread.ts'
 import { ThreadOwner } from '../sharing/threads/owner.ts'
 import { Database } from './database.ts'
@@ -224,11 +223,11 @@ export async function openComponents(
   await components.crashGuard.load()
   await closingOnError(components, () => components.mode.load())
   if (components.recovered.manifest !== undefined) {
-    await shrinkAtOpen(components)
+    if (components.recovered.isResumed !== true) await shrinkAtOpen(components)
     if (components.time.leadMs > 0) await components.anchorStore?.store()
-    components.health.check()
+    await components.health.begin()
     await lookForCollections(components)
-    components.orphanGc.start()
+    components.activation.whenActive(() => components.orphanGc.start())
     const { archive } = settings
     if (archive !== undefined && role !== 'joining') {
       await closingOnError(components, async () => startArchiver(components, archive, () => environmentOf(settings)))
@@ -238,7 +237,7 @@ export async function openComponents(
     await closingOnError(components, async () => {
       const logger = new ExpiryLogger(components.history, new IndexStore(components))
       components.shortRun.passes.push((stepsMax) => logger.finish(stepsMax))
-      void logger.run()
+      components.activation.whenActive(() => void logger.run())
     })
   }
   return components
@@ -261,7 +260,7 @@ async function createComponents(
 // Lets other threads attach, and counts the log among those of this thread.
 async function share(components: Components): Promise<void> {
   components.log.shareDescriptors(openLogs)
-  const owner = new ThreadOwner(components, await sharedName(components.recovered.disk, components.directory))
+  const owner = new ThreadOwner(components, components.recovered.directoryId as string)
   components.stopServing = () => owner.close()
 }
 

@@ -6,7 +6,7 @@
 import { VarveError } from '../base/errors.ts'
 import { checkedLine, contentOfFile } from './checked-line.ts'
 import { identityName, join, temporaryName } from './files.ts'
-import type { Disk } from './fs.ts'
+import type { Disk, Stat } from './fs.ts'
 
 /** Replaces the file atomically. The new name is durable once the directory is synced. */
 export async function writeIdentity(disk: Disk, directory: string, id: Uint8Array): Promise<void> {
@@ -15,6 +15,13 @@ export async function writeIdentity(disk: Disk, directory: string, id: Uint8Arra
   await disk.writeFile(temporary, checkedLine(Buffer.from(json)))
   await disk.rename(temporary, join(directory, identityName))
 }
+
+/** A new id as base64url. */
+export const newIdentity = (random: (bytes: number) => Uint8Array): string =>
+  Buffer.from(random(16)).toString('base64url')
+
+/** Tells a directory from all others, whichever path leads to it. A removed one may leave its inode to the next. */
+export const directoryIdOf = ({ device, inode }: Stat, identity: string): string => `${device} ${inode} ${identity}`
 
 /** Rejects if the file is damaged. */
 export async function checkIdentity(disk: Disk, directory: string): Promise<void> {

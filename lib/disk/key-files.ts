@@ -11,6 +11,7 @@ import { type DataKey, unwrap, wrappedAtStart } from './data-key.ts'
 import { noDatabase } from './directory.ts'
 import { currentName, holdsData, join, keyName, keyNames, parseName, restoringName, temporaryName } from './files.ts'
 import { type Disk, isNotFound } from './fs.ts'
+import { together } from './together.ts'
 
 /** What the start of a file shows. `isEncrypted` is undefined if it may be either. */
 export interface Form {
@@ -132,6 +133,12 @@ export async function checkKeyCopy(disk: Disk, directory: string, name: string):
   if (disk.key?.line.equals(await startOf(disk, file))) return
   const text = `A copy of the wrapped key is missing, damaged or outdated (${file} at 0).`
   throw new VarveError('VARVE_CORRUPTION', text, { file, offset: 0 })
+}
+
+/** Whether both copies have the key line of the disk. */
+export async function hasKeyCopies(disk: Disk, directory: string): Promise<boolean> {
+  const copies = await together(keyNames.map((name) => startOf(disk, join(directory, name))))
+  return copies.every((copy) => disk.key?.line.equals(copy))
 }
 
 /** Writes the copies that differ from the key line of the disk, and makes them durable. */

@@ -2,10 +2,12 @@
 // CURRENT, LOCK, IDENTITY, MANIFEST-000001 and 000001.sst, which recovery and repair would take for damaged ones of varve.
 // Recognition only reads. It has to come before the lock, which writes to LOCK.
 
+import { noop } from '../base/empty.ts'
 import { VarveError } from '../base/errors.ts'
 import { contentOfFile } from './checked-line.ts'
 import { currentName, identityName, join, parseName } from './files.ts'
 import { type Disk, isNotFound } from './fs.ts'
+import { together } from './together.ts'
 
 export interface OtherStore {
   readonly name: 'LevelDB' | 'RocksDB' | 'lmdb'
@@ -21,9 +23,10 @@ export async function otherStoreAt(
   path: string,
   listing = disk.list(path)
 ): Promise<OtherStore | undefined> {
+  const startOfCurrent = disk.readRange(join(path, currentName), 0, startBytes)
   let names: string[]
   try {
-    names = await listing
+    ;[names] = await together([listing, startOfCurrent.catch(noop)])
   } catch (error) {
     if (await isLmdbFile(disk, path)) return lmdbAt(path)
     if (isNotFound(error)) return undefined
@@ -31,7 +34,7 @@ export async function otherStoreAt(
   }
   const startOf = async (name: string): Promise<Buffer> =>
     names.includes(name) ? disk.readRange(join(path, name), 0, startBytes).catch(emptyIfGone) : Buffer.alloc(0)
-  const current = await startOf(currentName)
+  const current = names.includes(currentName) ? await startOfCurrent.catch(emptyIfGone) : Buffer.alloc(0)
   if (contentOfFile(current) !== undefined) return undefined
 
   const level: OtherStore = {

@@ -33,6 +33,9 @@ export function optionsAtOpen(stored: StoredOptions = {}, settings: Settings): S
   return options
 }
 
+export const changesOptions = (stored: StoredOptions = {}, next: StoredOptions = {}): boolean =>
+  names.some((name) => stored[name] !== next[name])
+
 export function settingsWith(settings: Settings, { spaces: _, ...options }: StoredOptions = {}): Settings {
   const merged = { ...settings, ...options }
   if (!merged.shared) return Object.freeze(merged)

@@ -137,7 +137,7 @@ async function endOfLog({ disk, path }: Locked, names: readonly string[], versio
   const engine = native.createEngine(disk.executor, disk.fs, 0)
   const memtable = native.createMemtable(engine, 1 << 20)
   try {
-    await replay(engine, path, numbersOf(names, 'wal'), version, memtable, null, 'none')
+    await replay(engine, path, numbersOf(names, 'wal'), version, memtable, { applies: 'none' })
     return withoutMembership(native.walState(engine))
   } finally {
     native.release(memtable)

@@ -260,15 +260,9 @@ class Rewrite {
       return { segment, number, id: random(16), life: random(8) }
     }
     try {
-      await replay(
-        reader,
-        directory,
-        walNumbers,
-        version,
-        memtable,
-        { ...(await newSegment()), copiesAll: true },
-        'none'
-      )
+      await replay(reader, directory, walNumbers, version, memtable, { applies: 'none', isOwner: true })
+      const copy = { ...(await newSegment()), flushedIndex: version.flushed.index, copiesAll: true }
+      await outcome(native.restartJob(reader, copy))
       const { segment, number, id, life } = await newSegment()
       callNative(() => native.activateSegment(reader, segment, number, id, life))
       await outcome(native.syncJob(reader, false))

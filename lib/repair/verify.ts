@@ -210,8 +210,7 @@ async function replayOnly(
       directory,
       wals.map((name) => parseName(name).number),
       version,
-      memtable,
-      null
+      memtable
     )
   } finally {
     native.release(memtable)

@@ -1,5 +1,6 @@
 // Append-only files, such as the manifest: each append is one write and, by default, one sync.
 #include "binding/arguments.h"
+#include "binding/error.h"
 #include "binding/exports.h"
 #include "binding/give.h"
 #include "binding/jobs.h"
@@ -53,7 +54,7 @@ struct AppendWork {
 
   Status Run(JobProgress*) {
     if (!file->failed.ok()) return file->failed;
-    Status status = file->file->WriteAt(file->end, bytes);
+    Status status = bytes.empty() ? Status::Ok() : file->file->WriteAt(file->end, bytes);
     if (status.ok() && syncs) status = Sync();
     if (status.ok()) {
       file->end += bytes.size();
@@ -76,7 +77,24 @@ napi_value Append(napi_env env, napi_callback_info info) {
   return StartJob(&arguments.environment(), executor->executor, Lane::kDisk, std::move(work));
 }
 
-constexpr Export kAppendFileExports[] = {{"openAppend", OpenAppend}, {"append", Append}};
+napi_value AppendNow(napi_env env, napi_callback_info info) {
+  Arguments<3> arguments(env, info);
+  const DiskHandle* disk = arguments.Handle<DiskHandle>(0, "fs");
+  OpenAppendWork opening;
+  opening.path = arguments.Text(1, "path");
+  AppendWork appending;
+  appending.bytes = arguments.Bytes(2, "bytes");
+  if (arguments.failed()) return nullptr;
+  opening.fs = disk->fs;
+  Status status = opening.Run(nullptr);
+  appending.file = opening.opened;
+  appending.syncs = false;
+  if (status.ok()) status = appending.Run(nullptr);
+  return status.ok() ? opening.Result(&arguments.environment()) : Throw(env, status);
+}
+
+constexpr Export kAppendFileExports[] = {
+    {"openAppend", OpenAppend}, {"append", Append}, {"appendNow", AppendNow}};
 
 }  // namespace
 

@@ -95,6 +95,10 @@ void Environment::KeepExecutor(std::shared_ptr<ExecutorHandle> executor) {
   executors_.push_back(std::move(executor));
 }
 
+void Environment::KeepThreads() {
+  if (!thread_keeper_) thread_keeper_ = NewThreadExecutor({});
+}
+
 bool Environment::IsStepped(const Executor* executor) const {
   return std::any_of(executors_.begin(), executors_.end(), [executor](const auto& handle) {
     return handle->stepped && handle->executor.get() == executor;

@@ -55,6 +55,9 @@ class Environment {
   // destroyed on this thread, and never by one of its own tasks.
   void KeepExecutor(std::shared_ptr<ExecutorHandle> executor);
   void SweepExecutors();
+  // Lets the shared threads outlast the executors, because a program that closes its only database
+  // may soon open the next one. They still end when they are idle.
+  void KeepThreads();
   // If `released` is a stepped executor that has only cancelled jobs, runs them as a thread would.
   // They would otherwise keep it for ever.
   void RunCancelledJobs(const void* released);
@@ -79,6 +82,7 @@ class Environment {
   std::unordered_map<uint64_t, Job*> jobs_;
   uint64_t last_job_ = 0;
   std::vector<std::shared_ptr<ExecutorHandle>> executors_;
+  std::unique_ptr<Executor> thread_keeper_;
   std::unique_ptr<LookupScratch> scratch_;
 };
 

@@ -27,6 +27,7 @@ napi_value ThreadExecutor(napi_env env, napi_callback_info info) {
   }
   auto handle = std::make_shared<ExecutorHandle>();
   handle->executor = NewThreadExecutor(options);
+  arguments.environment().KeepThreads();
   return GiveExecutor(&arguments.environment(), std::move(handle));
 }
 

@@ -15,13 +15,10 @@ struct ReplayWork {
   std::shared_ptr<Engine> engine;
   std::shared_ptr<Memtable> memtable;
   ReplayOptions options;
-  // The segment for new records. null: the database is opened read-only.
-  std::shared_ptr<WalSegment> segment;
-  SegmentIdentity identity;
-  SegmentMerging merging;
   // Results:
   ReplayResult found;
   std::shared_ptr<Wal> wal;
+  bool can_resume = false;
 
   Status Run(JobProgress* progress) {
     const auto note = [progress](Slice record, const RecordHeader&) {
@@ -31,12 +28,7 @@ struct ReplayWork {
     };
     VARVE_TRY(ReplayWal(engine->fs(), options, memtable.get(), note, &found));
     wal = std::make_shared<Wal>(std::move(found.log));
-    if (!segment) return Status::Ok();
-    std::vector<std::string> superfluous;
-    VARVE_TRY(
-        wal->Restart(std::move(segment), identity, options.flushed.index, &superfluous, merging));
-    wal->TrimReplayed(engine->fs());
-    found.unused.insert(found.unused.end(), superfluous.begin(), superfluous.end());
+    can_resume = !options.may_grow && found.ends_with_file && wal->CanResume(engine->fs());
     return Status::Ok();
   }
 
@@ -58,6 +50,7 @@ struct ReplayWork {
     result.Bytes("membership", wal->membership(&membership_index));
     result.Number("membershipIndex", membership_index);
     result.Set("unused", MakeTextArray(env, found.unused));
+    result.Boolean("canResume", can_resume);
     AddCut(&result, env);
     return result.value();
   }
@@ -86,23 +79,6 @@ bool ReadSegments(ObjectReader* request, std::vector<ReplaySegment>* segments) {
   return !request->failed();
 }
 
-bool ReadCopyTo(ObjectReader* request, ReplayWork* work) {
-  if (!request->Has("copyTo")) return !request->failed();
-  ObjectReader copy(request->environment(), request->Get("copyTo"), "copyTo");
-  work->segment = copy.Share<WalSegment>("segment");
-  work->identity.number = copy.Integer("number");
-  work->identity.id = copy.Id("id");
-  if (copy.Has("shortBytes")) work->merging.short_bytes = copy.Integer("shortBytes");
-  if (copy.Has("mergedBytesMax")) work->merging.bytes_max = copy.Integer("mergedBytesMax");
-  if (copy.Has("droppableIndex")) work->merging.droppable_index = copy.Integer("droppableIndex");
-  if (copy.Has("copiesAll")) work->merging.copies_all = copy.Boolean("copiesAll");
-  const napi_value life = copy.Get("life");
-  if (copy.failed() || !ToLife(copy.env(), life, "life", &work->identity.life)) return false;
-  if (!work->segment->begun()) return true;
-  ThrowInvalid(copy.env(), "copyTo.segment", "must not have begun");
-  return false;
-}
-
 napi_value ReplayJob(napi_env env, napi_callback_info info) {
   Arguments<2> arguments(env, info);
   ReplayWork work;
@@ -117,17 +93,58 @@ napi_value ReplayJob(napi_env env, napi_callback_info info) {
   if (request.Has("applyTo")) work.options.apply_to = request.Integer("applyTo");
   if (request.Has("onlyCommitted")) work.options.only_committed = request.Boolean("onlyCommitted");
   work.memtable = request.Share<Memtable>("memtable");
-  if (!ReadSegments(&request, &work.options.segments) || !ReadCopyTo(&request, &work)) {
-    return nullptr;
-  }
-  work.options.may_grow = !work.segment;
+  work.options.may_grow = !request.Has("isOwner") || !request.Boolean("isOwner");
+  if (!ReadSegments(&request, &work.options.segments)) return nullptr;
   work.options.reopens_in = work.engine->shared_fs();
   if (work.engine->wal()) return ThrowInvalid(env, "engine", "must not have its log yet");
   const std::shared_ptr<Executor> executor = work.engine->executor();
-  return StartJob(&arguments.environment(), executor, Lane::kCompact, std::move(work));
+  return StartJob(&arguments.environment(), executor, Lane::kRead, std::move(work));
 }
 
-constexpr Export kReplayExports[] = {{"replayJob", ReplayJob}};
+struct RestartWork {
+  std::shared_ptr<Engine> engine;
+  std::shared_ptr<Wal> wal;
+  std::shared_ptr<WalSegment> segment;
+  SegmentIdentity identity;
+  uint64_t flushed_index = 0;
+  SegmentMerging merging;
+  std::vector<std::string> replaced;
+
+  Status Run(JobProgress*) {
+    VARVE_TRY(wal->Restart(std::move(segment), identity, flushed_index, &replaced, merging));
+    wal->TrimReplayed(engine->fs());
+    return Status::Ok();
+  }
+  napi_value Result(Environment* environment) {
+    return MakeTextArray(environment->env(), replaced);
+  }
+};
+
+napi_value RestartJob(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  RestartWork work;
+  work.engine = arguments.Share<Engine>(0, "engine");
+  if (arguments.failed()) return nullptr;
+  ObjectReader request(&arguments.environment(), arguments[1], "request");
+  work.segment = request.Share<WalSegment>("segment");
+  work.identity.number = request.Integer("number");
+  work.identity.id = request.Id("id");
+  work.flushed_index = request.Integer("flushedIndex");
+  SegmentMerging& merging = work.merging;
+  if (request.Has("shortBytes")) merging.short_bytes = request.Integer("shortBytes");
+  if (request.Has("mergedBytesMax")) merging.bytes_max = request.Integer("mergedBytesMax");
+  if (request.Has("droppableIndex")) merging.droppable_index = request.Integer("droppableIndex");
+  if (request.Has("copiesAll")) merging.copies_all = request.Boolean("copiesAll");
+  const napi_value life = request.Get("life");
+  if (request.failed() || !ToLife(env, life, "life", &work.identity.life)) return nullptr;
+  if (work.segment->begun()) return ThrowInvalid(env, "segment", "must not have begun");
+  work.wal = work.engine->wal();
+  if (!work.wal) return ThrowInvalid(env, "engine", "must have replayed its log");
+  const std::shared_ptr<Executor> executor = work.engine->executor();
+  return StartJob(&arguments.environment(), executor, Lane::kDisk, std::move(work));
+}
+
+constexpr Export kReplayExports[] = {{"replayJob", ReplayJob}, {"restartJob", RestartJob}};
 
 }  // namespace
 

@@ -1,4 +1,4 @@
-// Segments of the write-ahead log: creates, activates, trims, closes, drops and describes them.
+// Segments of the write-ahead log: creates, activates, resumes, trims, drops and describes them.
 #include "binding/arguments.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
@@ -70,6 +70,15 @@ napi_value ActivateSegment(napi_env env, napi_callback_info info) {
   return status.ok() ? nullptr : Throw(env, status);
 }
 
+napi_value ResumeWal(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  Engine* engine = arguments.Handle<Engine>(0, "engine");
+  const uint64_t reserve_bytes_max = arguments.Integer(1, "reserveBytesMax", kReserveBytesMax);
+  if (arguments.failed()) return nullptr;
+  const Status status = engine->ResumeWal(reserve_bytes_max);
+  return status.ok() ? nullptr : Throw(env, status);
+}
+
 napi_value SegmentBytes(napi_env env, napi_callback_info info) {
   Arguments<1> arguments(env, info);
   WalSegment* segment = arguments.Handle<WalSegment>(0, "segment");
@@ -100,15 +109,18 @@ napi_value WalSizes(napi_env env, napi_callback_info info) {
 
 struct TrimWalWork {
   std::shared_ptr<Engine> engine;
-  Status Run(JobProgress*) { return engine->TrimWal(); }
+  uint64_t spare_bytes;
+  Status Run(JobProgress*) { return engine->TrimWal(spare_bytes); }
   napi_value Result(Environment* environment) { return Undefined(environment); }
 };
 
 napi_value TrimWal(napi_env env, napi_callback_info info) {
-  Arguments<1> arguments(env, info);
+  Arguments<2> arguments(env, info);
   const auto engine = arguments.Share<Engine>(0, "engine");
+  const uint64_t spare_bytes = arguments.Integer(1, "spareBytes", kReserveBytesMax);
   if (arguments.failed()) return nullptr;
-  return StartJob(&arguments.environment(), engine->executor(), Lane::kDisk, TrimWalWork{engine});
+  return StartJob(&arguments.environment(), engine->executor(), Lane::kDisk,
+                  TrimWalWork{engine, spare_bytes});
 }
 
 napi_value CloseWalFiles(napi_env env, napi_callback_info info) {
@@ -147,6 +159,7 @@ constexpr Export kSegmentExports[] = {
     {"createSegment", PrepareSegment<&WalSegment::Create>},
     {"recycleSegment", PrepareSegment<&WalSegment::Recycle>},
     {"activateSegment", ActivateSegment},
+    {"resumeWal", ResumeWal},
     {"segmentBytes", SegmentBytes},
     {"dropSegments", DropSegments},
     {"walSizes", WalSizes},

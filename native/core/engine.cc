@@ -101,6 +101,12 @@ Status Engine::Rotate(std::shared_ptr<WalSegment> segment, const SegmentIdentity
   return wal_->Rotate(std::move(segment), identity);
 }
 
+Status Engine::ResumeWal(uint64_t reserved_max) {
+  std::lock_guard<std::mutex> lock(write_mutex_);
+  VARVE_TRY(RequireLog());
+  return wal_->Resume(fs_, reserved_max);
+}
+
 Status Engine::Reset(const LogPosition& position, std::string membership) {
   std::lock_guard<std::mutex> lock(write_mutex_);
   VARVE_TRY(RequireLog());
@@ -279,10 +285,10 @@ Status Engine::DropSegments(uint64_t index, std::vector<std::string>* paths) {
   return Status::Ok();
 }
 
-Status Engine::TrimWal() {
+Status Engine::TrimWal(uint64_t spare_bytes) {
   std::lock_guard<std::mutex> lock(write_mutex_);
   VARVE_TRY(RequireLog());
-  return wal_->Trim();
+  return wal_->Trim(spare_bytes);
 }
 
 bool Engine::CloseWalFiles() {

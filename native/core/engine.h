@@ -94,6 +94,7 @@ class Engine {
   // Null until OpenWal.
   const std::shared_ptr<Wal>& wal() const { return wal_; }
   Status Rotate(std::shared_ptr<WalSegment> segment, const SegmentIdentity& identity);
+  Status ResumeWal(uint64_t reserved_max);
   // A snapshot or a load has brought new tables. The log continues after `position`, and
   // everything up to it is visible.
   Status Reset(const LogPosition& position, std::string membership);
@@ -124,7 +125,7 @@ class Engine {
   Status TruncateAfter(uint64_t index);
   Status DropSegments(uint64_t index, std::vector<std::string>* paths);
   // Calls the Wal's Trim. Any thread.
-  Status TrimWal();
+  Status TrimWal(uint64_t spare_bytes);
   // Calls the Wal's CloseFiles. False: also returned while a write is running.
   bool CloseWalFiles();
 

@@ -21,16 +21,19 @@ const nothingFlushed = { flushedIndex: 0, flushedTerm: 0, flushedSequence: 0, fl
 
 function replay(again: Database, more: Partial<native.ReplayRequest> = {}): native.Job<native.ReplayResult> {
   const segments = [{ path: again.path('1.wal'), number: 1, id: idOf(1) }]
-  const request = { segments, ...nothingFlushed, memtable: again.memtable, copyTo: null, ...more }
+  const request = { segments, ...nothingFlushed, memtable: again.memtable, ...more }
   return native.replayJob(again.engine, request)
 }
 
 const reopened = (database: Database): Database => new Database(executor, database.fs, '/db')
 
-async function copyTo(database: Database): Promise<native.ReplayRequest['copyTo']> {
+async function restartRequest(database: Database): Promise<native.RestartRequest> {
   const segment = await done(native.createSegment(database.engine, database.path('2.wal'), 1 << 16))
-  return { segment, number: 2, id: idOf(2), life: lifeOf(2) }
+  return { segment, number: 2, id: idOf(2), life: lifeOf(2), flushedIndex: 0 }
 }
+
+const restart = async (database: Database): Promise<string[]> =>
+  done(native.restartJob(database.engine, await restartRequest(database)))
 
 test('a log is replayed and continued, twice', async () => {
   const database = await open()
@@ -38,17 +41,42 @@ test('a log is replayed and continued, twice', async () => {
   await done(native.syncJob(database.engine))
   database.write({ del: 'a' }, { put: 'c', value: '3', expiresAt: 5000 })
   const again = reopened(database)
-  const result = await done(replay(again, { copyTo: await copyTo(again) }))
-  expect(result).toMatchObject({ index: 2, sequence: 4, syncedIndex: 2, appliedIndex: 2, records: 2, operations: 4 })
+  const result = await done(replay(again, { isOwner: true }))
+  const replaced = await restart(again)
+  expect(native.walState(again.engine).syncedIndex).toBe(2)
+  expect(result).toMatchObject({ index: 2, sequence: 4, canResume: false, appliedIndex: 2, records: 2, operations: 4 })
   expect(result).toMatchObject({ cut: null, membershipIndex: 0, membership: Buffer.alloc(0) })
   expect([again.text('a'), again.text('b'), again.text('c', -1, 1)]).toEqual([-1, '2', '3'])
   again.write({ put: 'd', value: '4' })
 
   const third = reopened(again)
   const paths = [1, 2].map((number) => ({ path: third.path(`${number}.wal`), number, id: idOf(number) }))
-  const segments = paths.filter(({ path }) => !result.unused.includes(path))
+  const segments = paths.filter(({ path }) => !replaced.includes(path))
   expect(await done(replay(third, { segments }))).toMatchObject({ index: 3, sequence: 5 })
   expect([third.text('b'), third.text('d')]).toEqual(['2', '4'])
+})
+
+test('a log that is synced and ends with its file is resumed in its last segment, once', async () => {
+  const database = await open()
+  const canResume = async () => (await done(replay(reopened(database), { isOwner: true }))).canResume
+  database.write({ put: 'a', value: '1' })
+  await done(native.trimWal(database.engine, 0))
+  expect(await canResume()).toBe(false)
+  await done(native.syncJob(database.engine))
+  const mark = rawFrame(Buffer.alloc(0))
+  native.appendRecord(database.engine, 5, 0, 0, 0, 0, mark.bytes, mark.payloadBytes)
+  await done(native.trimWal(database.engine, 0))
+  expect(await canResume()).toBe(true)
+
+  const again = reopened(database)
+  await done(replay(again, { isOwner: true }))
+  native.resumeWal(again.engine, 1 << 16)
+  expect(failure(() => native.resumeWal(again.engine, 1 << 16)).message).toMatch(/resumes once/)
+  expect(await canResume()).toBe(false)
+  again.write({ put: 'b', value: '2' })
+  const third = reopened(again)
+  expect(await done(replay(third))).toMatchObject({ index: 2, cut: null, unused: [] })
+  expect([third.text('a'), third.text('b')]).toEqual(['1', '2'])
 })
 
 test('flushed entries and entries above applyTo are not applied', async () => {
@@ -92,7 +120,8 @@ test('hard state and membership are restored', async () => {
   append(4, Buffer.from('three members'))
   append(2, Buffer.alloc(0))
   const again = reopened(database)
-  const result = await done(replay(again, { copyTo: await copyTo(again) }))
+  const result = await done(replay(again, { isOwner: true }))
+  await restart(again)
   expect(result).toMatchObject({ index: 2, term: 4, hardTerm: 4, hardVote: 2, hardCommit: 1, membershipIndex: 1 })
   expect(result.membership.toString()).toBe('three members')
   const frame = frameOf([{ put: 'a', value: '1' }])
@@ -123,9 +152,11 @@ test('an engine accepts one log, a segment can be activated once, and a replay c
   database.write({ put: 'a', value: '1' })
   expect(failure(() => replay(database)).message).toBe('engine must not have its log yet')
   const again = reopened(database)
-  const target = await copyTo(again)
-  await done(replay(again, { copyTo: target }))
-  expect(failure(() => replay(reopened(database), { copyTo: target })).message).toMatch(/must not have begun/)
+  const request = await restartRequest(again)
+  expect(failure(() => native.restartJob(again.engine, request)).message).toMatch(/must have replayed its log/)
+  await done(replay(again, { isOwner: true }))
+  await done(native.restartJob(again.engine, request))
+  expect(failure(() => native.restartJob(again.engine, request)).message).toMatch(/must not have begun/)
   const job = replay(reopened(database))
   native.cancel(job)
   await done(job).catch((error: native.NativeError) => expect(error.code).toBe('ABORTED'))

@@ -63,11 +63,13 @@ async function replayAndCheck(database: Database, check: (engine: native.Engine)
       ...flushed,
       syncedIndex: 0,
       memtable: again.memtable,
-      copyTo: { segment, number: 2, id: idOf(2), life: lifeOf(2) }
+      isOwner: true
     })
   )
+  const request = { segment, number: 2, id: idOf(2), life: lifeOf(2), flushedIndex: flushed.flushedIndex }
+  expect(await done(native.restartJob(again.engine, request))).toEqual([])
   expect(result).toMatchObject({ index: before.index, sequence: before.sequence, cut: null, unused: [] })
-  expect(result.syncedIndex).toBe(result.index)
+  expect(native.walState(again.engine).syncedIndex).toBe(result.index)
   expect(native.memtableStats(again.memtable).entries).toBe(100)
   again.levels = database.levels
   again.show()

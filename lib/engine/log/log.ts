@@ -12,6 +12,8 @@
 // When the disk is full, the active segment is sealed after its last complete record, and the header of the next
 // segment records this position. Nothing is appended until there is a next segment.
 //
+// A resumed log (components/recovery.ts) stays as it was replayed until `begin`, which every change calls first.
+//
 // As an example of group commit, one synced put starts a sync, and 63 others arrive while it runs. That sync may have
 // missed them, so they wait for the next one. The 64 puts thus cost two syncs.
 
@@ -39,6 +41,8 @@ export interface LogOptions {
   readonly directory: string
   readonly segmentBytes: number
   readonly isMember: boolean
+  /** Set if the log is resumed: `Manifest.begin`. No record counts as synced before its promise has resolved. */
+  readonly beginSession: (() => Promise<void> | undefined) | undefined
   readonly retention: Retention
   readonly syncIntervalMs: number
   readonly nextNumber: () => number
@@ -63,6 +67,8 @@ const busyShare = 1 / 4
 const longRecordBytes = 4 << 20
 /** Room for the header of a segment, which `noteAppend` does not count. */
 const headerBytesMax = 1 << 10
+/** The space that an open log keeps behind its records, so that recovery does not take it for a closed one. */
+const spareBytes = 8
 /** If the timer of `syncSoon` is so late, the program does not return to the event loop. */
 const timerLateMs = 5
 
@@ -106,6 +112,11 @@ export class Log {
   /** Whether `#openLogs` has asked this log to close its files to save descriptors. The next use clears it. */
   #isResting = false
   #closingFiles: Promise<void> = Promise.resolve()
+  /** Undefined once the log has an active segment. */
+  #beginSession: LogOptions['beginSession']
+  /** Set until the session is on disk. It never rejects. */
+  #sessionSync: Promise<void> | undefined
+  #sessionFailure: Error | undefined
   readonly #retention: Retention
   #firstIndex: number
   /** Is woken by each record, and when the log fails. Listeners run within the write, and have to allow for false alarms. */
@@ -127,6 +138,27 @@ export class Log {
     this.#firstIndex = this.state().firstIndex
     this.#retention = options.retention
     this.#reservesAhead = options.isMember
+    this.#beginSession = options.beginSession
+  }
+
+  /** Continues a resumed log in its last segment. It waits for no sync. After an error it may be called again. */
+  begin(): void {
+    if (this.#beginSession === undefined) return
+    const synced = this.#beginSession()
+    callNative(() => native.resumeWal(this.#options.engine, this.#options.segmentBytes))
+    this.#beginSession = undefined
+    if (synced !== undefined) this.#sessionSync = startTask(this.#awaitSession(synced))
+    this.#noteUse()
+  }
+
+  *#awaitSession(synced: Promise<void>): Task<void> {
+    try {
+      yield synced
+    } catch (error) {
+      this.#sessionFailure = new VarveError('VARVE_IO_ERROR', (error as Error).message, { cause: error })
+      this.#options.onPoison(this.#sessionFailure)
+    }
+    this.#sessionSync = undefined
   }
 
   /** The index of the first entry in the log; the index after the last one if the log is empty. */
@@ -266,6 +298,7 @@ export class Log {
       this.#prepareSoon()
       return false
     }
+    this.begin()
     this.#next = undefined
     const { engine, random } = this.#options
     const sealedBytes = this.#activeBytes
@@ -319,6 +352,7 @@ export class Log {
    * stay in memory until the next sync.
    */
   expect(waitsForDisk: boolean): void {
+    if (this.#beginSession !== undefined) this.begin()
     this.#buffering.expect(waitsForDisk && this.publish === undefined)
   }
 
@@ -341,6 +375,8 @@ export class Log {
 
   /** `sync` that blocks. */
   syncNow(): void {
+    finish(this.#sessionSync)
+    if (this.#sessionFailure !== undefined) throw this.#sessionFailure
     callNative(() => native.syncNow(this.#options.engine))
     this.#buffering.noteSync()
     this.#syncDueMs = timers.monotonicMs() + this.#options.syncIntervalMs
@@ -358,13 +394,16 @@ export class Log {
 
   async #runSyncs(): Promise<void> {
     this.#running = true
+    this.#syncBeganMs = timers.monotonicMs()
     while (this.#waiting !== undefined) {
+      if (this.#sessionSync !== undefined) await this.#sessionSync
       const waiter: PromiseWithResolvers<void> = this.#waiting
       this.#waiting = undefined
       this.lastSync = waiter.promise
       this.#syncBeganMs = timers.monotonicMs()
       this.#appended = false
       try {
+        if (this.#sessionFailure !== undefined) throw this.#sessionFailure
         const isHeld = this.#buffering.isOn
         const isQueued = isHeld && this.#choice.begin()
         const job = outcome(native.syncJob(this.#options.engine, isQueued))
@@ -414,6 +453,7 @@ export class Log {
   advanceTime(timeMs: number): boolean {
     const { term } = this.state()
     try {
+      this.begin()
       callNative(() =>
         native.appendRecord(this.#options.engine, noop, Math.max(1, term), 0, timeMs, 0, recordKindRoom, 0)
       )
@@ -454,6 +494,7 @@ export class Log {
    */
   async prepareRestart(position: native.LogPosition): Promise<() => void> {
     await this.prepare()
+    this.begin()
     return () => {
       native.resetWal(this.#options.engine, position, noBytes)
       if (!this.rotate()) throw new VarveError('VARVE_CLOSED', 'The log was closed while it was being reset.')
@@ -484,7 +525,9 @@ export class Log {
 
   /** `dropBelow`, if a reader has released a segment since the flush. */
   async dropReleased(index: number): Promise<void> {
-    if (this.#retention.hasUnneeded(index)) await this.dropBelow(index)
+    if (!this.#retention.hasUnneeded(index)) return
+    this.begin()
+    await this.dropBelow(index)
   }
 
   /** `dropBelow` without regard to `keepFrom`. */
@@ -538,7 +581,7 @@ export class Log {
     if (activeBytes - activeUsedBytes <= (this.#closed ? 0 : 2 * firstReservedBytes)) return
     try {
       this.#buffering.expect(false)
-      await outcome(native.trimWal(this.#options.engine))
+      await outcome(native.trimWal(this.#options.engine, this.#closed ? 0 : spareBytes))
     } catch {
       // The space stays in use until the next open.
     }
@@ -548,7 +591,7 @@ export class Log {
   /** From here on the files are closed while many other logs are in use. */
   shareDescriptors(openLogs: OpenLogs): void {
     this.#openLogs = openLogs
-    this.#noteUse()
+    if (this.#beginSession === undefined) this.#noteUse()
   }
 
   #noteUse(): void {

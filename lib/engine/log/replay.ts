@@ -19,15 +19,14 @@ export interface LogEvidence {
 /** Which of the entries that are not yet in tables are applied. */
 export type Applies = 'all' | 'none'
 
-/** Replays the segments in the order of their numbers. The log continues in `copyTo`; null leaves it read-only. */
+/** Replays the segments in the order of their numbers. `isOwner`: see ReplayRequest. */
 export function replay(
   engine: native.Engine,
   directory: string,
   walNumbers: readonly number[],
   { flushed, syncedIndex }: LogEvidence,
   memtable: native.Memtable,
-  copyTo: native.ReplayRequest['copyTo'],
-  applies: Applies = 'all'
+  { applies = 'all', isOwner = false }: { readonly applies?: Applies; readonly isOwner?: boolean } = {}
 ): Promise<native.ReplayResult> {
   return outcome(
     native.replayJob(engine, {
@@ -39,7 +38,7 @@ export function replay(
       syncedIndex,
       ...(applies === 'none' ? { applyTo: flushed.index } : {}),
       memtable,
-      copyTo
+      isOwner
     })
   )
 }

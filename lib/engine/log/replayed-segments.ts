@@ -9,34 +9,45 @@ import { Retention, type SealedSegment } from './retention.ts'
 /** The offset of the index before the segment in its header (native/core/wal/format.h). */
 const previousIndexAt = 56
 
-/** Each `open` copies the last segment until it has this size. */
+/** Each run continues or copies the last segment until it has this size. */
 const shortBytesMax = 256 << 10
 const shortBytesMin = 32 << 10
 
-/**
- * Which segments `open` copies into its new one. `segmentBytes` is small on a disk that is nearly full. The history is
- * shortened by whole segments, so these must be short compared with it.
- */
-export function mergingOf(segmentBytes: number, droppable: number, historyBytes: number): SegmentMerging {
+/** The history is shortened by whole segments, so these must be short compared with it. */
+export function shortSegmentBytes(segmentBytes: number, historyBytes: number): number {
   const ofHistory = historyBytes === 0 ? shortBytesMax : Math.max(shortBytesMin, Math.floor(historyBytes / 4))
+  return Math.min(shortBytesMax, ofHistory, segmentBytes >>> 1)
+}
+
+/** Which segments a restart copies into its new one. `segmentBytes` is small on a disk that is nearly full. */
+export function mergingOf(segmentBytes: number, droppable: number, historyBytes: number): SegmentMerging {
   return {
-    shortBytes: Math.min(shortBytesMax, ofHistory, segmentBytes >>> 1),
+    shortBytes: shortSegmentBytes(segmentBytes, historyBytes),
     mergedBytesMax: segmentBytes,
     droppableIndex: historyBytes === 0 ? droppable : 0
   }
 }
 
-type SegmentMerging = Pick<
-  NonNullable<native.ReplayRequest['copyTo']>,
-  'shortBytes' | 'mergedBytesMax' | 'droppableIndex'
->
+type SegmentMerging = Pick<native.RestartRequest, 'shortBytes' | 'mergedBytesMax' | 'droppableIndex'>
 
 interface Replayed {
   readonly engine: native.Engine
   readonly disk: Disk
   readonly directory: string
   readonly walNumbers: readonly number[]
-  readonly isMember: boolean
+}
+
+/** Knows the segments before the last one, which is continued. None is removed. */
+export async function resumedRetention(
+  replayed: Replayed,
+  historyBytes: number,
+  isArchived: boolean
+): Promise<Retention> {
+  const { engine, walNumbers } = replayed
+  const segments = walNumbers.length === 1 ? [] : await segmentsOf(replayed, native.walState(engine).index)
+  const retention = new Retention(segments.slice(0, -1), historyBytes)
+  if (isArchived) retention.keepFrom(0, 'archive')
+  return retention
 }
 
 /**
@@ -44,7 +55,7 @@ interface Replayed {
  * tells what it has. REQUIRES: files that are not part of the log were removed.
  */
 export async function trimReplayed(
-  replayed: Replayed,
+  replayed: Replayed & { readonly isMember: boolean },
   droppable: number,
   historyBytes: number,
   isArchived: boolean

@@ -255,6 +255,13 @@ export class Health {
     return Math.max(0, (this.spaceBytes - keptBytes) / 2)
   }
 
+  /** Judges the free space that `open` has found. Returns a promise if it is so little that it has to be examined. */
+  begin(): Promise<void> | undefined {
+    if (this.#freeBytes !== undefined) this.#reserveBytes ??= this.#reserveOf(this.#freeBytes)
+    const hasRoom = this.#freeBytes !== undefined && !this.#lacksRoomFor(1)
+    return hasRoom || this.#reserveBytes === 0 ? undefined : startTask(this.measure())
+  }
+
   /** Starts a check of the lock and of the free space. Accepts puts again if there is enough. */
   check(): void {
     if (this.#isClosed || this.#poison !== undefined) return

@@ -5,7 +5,7 @@
 import { baseFormat, type DataFormat } from '../../base/data-format.ts'
 import { poisoned, type VarveError, wouldBlock } from '../../base/errors.ts'
 import { firstFormat } from '../../base/features.ts'
-import { callNative, type Disk, isShortage } from '../../disk/fs.ts'
+import { callNative, type Disk, isFull, isShortage } from '../../disk/fs.ts'
 import { isTransientIoError } from '../../disk/retries.ts'
 import { finish, startTask, type Task } from '../../disk/tasks.ts'
 import type { FileGc } from './file-gc.ts'
@@ -19,6 +19,8 @@ export interface InstallerContext {
   readonly tree: LsmTree
   readonly fileGc: FileGc
   readonly manifest: Manifest
+  /** Continues a resumed log and manifest. @see Log.begin */
+  readonly begin: () => void
   readonly nextNumber: () => number
   readonly currentNumber: () => number
   /** Returns the index up to which the log is certainly on disk. */
@@ -82,6 +84,7 @@ export class Installer {
     try {
       if (tables.length > 0) yield disk.syncDirectory(directory)
       for (const table of tables) yield tree.open(table)
+      this.#begin()
       yield* this.#renewManifest()
     } catch (error) {
       if (this.#failure === undefined) yield* this.#discard(tables, around)
@@ -167,6 +170,16 @@ export class Installer {
       const { manifest, nextNumber, reserveBytes } = this.#context
       yield manifest.renew(nextNumber, format, reserveBytes() > 0 ? editsShare * reserveBytes() : undefined)
     } catch (error) {
+      throw this.#mayRetry(error) ? error : this.#poison(error)
+    }
+  }
+
+  // A new manifest makes up for a session that has found no space, and a flush for a log that was removed.
+  #begin(): void {
+    try {
+      this.#context.begin()
+    } catch (error) {
+      if (isFull(error) || this.#context.manifest.hasBegun) return
       throw this.#mayRetry(error) ? error : this.#poison(error)
     }
   }

@@ -17,14 +17,12 @@
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import { encodeToken, type ResumePoint, unnamed } from '../../base/resume-token.ts'
-import type { Ancestor, FlushedState, Lineage, Version } from './version.ts'
+import { type Ancestor, type FlushedState, type Lineage, plusSession, type Version } from './version.ts'
 
 export type { Lineage }
 
 type Random = (bytes: number) => Uint8Array
 
-/** Bounds the manifest. The sessions of older positions are not checked. */
-export const sessionsMax = 256
 const originsMax = 64
 /** Above this sequence no more are skipped, so that they stay safe integers. That takes over 4 000 copies of copies. */
 const skippingSequenceMax = 2 ** 52
@@ -106,9 +104,8 @@ export function renamed({ origins, predecessors }: Lineage, random: Random): Lin
 
 /** Begins a session after this sequence. */
 export function withSession(lineage: Lineage | undefined, sequence: number, random: Random): Lineage {
-  const { ended: _, sessions, ...rest } = lineage ?? newLineage(random)
-  const written = sessions.filter(([, after]) => after < sequence).slice(1 - sessionsMax)
-  return { ...rest, sessions: [...written, [idOf(random, 4), sequence]] }
+  const { ended: _, ...rest } = lineage ?? newLineage(random)
+  return plusSession(rest, [idOf(random, 4), sequence])
 }
 
 export function pointAt({ line, sessions }: Lineage, sequence: number): ResumePoint {

@@ -5,22 +5,25 @@
 //   5d3c9f10 {"format":5,"add":[],"flushed":{"index":0,"term":0,"timeMs":0,"sequence":0},"syncedIndex":0,"nextNumber":1}
 //
 // It also has the stored `options` and the `lineage`. Versions up to 0.2.0 ignore both, and leave them out of the
-// manifests that they write. Versions up to 0.8.0 do the same with `timeAnchor`.
+// manifests that they write. Versions up to 0.8.0 do the same with `timeAnchor`, and with `session`, which adds one
+// session to the lineage.
 //
-// CURRENT names the current manifest. Each open writes a new manifest: create → write → sync → CURRENT.tmp → sync →
+// CURRENT names the current manifest. A new one is written like this: create → write → sync → CURRENT.tmp → sync →
 // rename → sync the directory. An invalid last line is a torn append and is ignored; any other invalid line is damage.
+// So a line is appended only when the one before it is on disk.
 // Edits are appended and installed in the order of one queue. After a full disk nothing more is appended to the file,
 // and `renew` continues in a new file. It also does so if CURRENT or the manifest was removed while the database is
 // open. The file is open only during an append, so that it takes no descriptor.
 
 import native from '#native'
 import { type DataFormat, dataFormatOf, isKnownFormat } from '../../base/data-format.ts'
+import { noBytes, noop } from '../../base/empty.ts'
 import { missingKey, VarveError } from '../../base/errors.ts'
 import { firstFormat, newestFormat } from '../../base/features.ts'
 import { atOnce, type Pausing } from '../../base/source.ts'
 import { checkedLine, contentOfFile } from '../../disk/checked-line.ts'
 import { currentName, join, manifestName, parentOf, temporaryName } from '../../disk/files.ts'
-import { type Disk, isFull } from '../../disk/fs.ts'
+import { callNative, type Disk, isFull, isNotFound, isOutOfDescriptors, isWriteDenied } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { decodeListLine, encodeListLine } from '../../disk/list-line.ts'
 import { isTransientIoError } from '../../disk/retries.ts'
@@ -48,7 +51,7 @@ export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'
   readonly keyLast: string
 }
 
-interface EditLine extends Pick<VersionEdit, 'options' | 'lineage' | 'timeAnchor'> {
+interface EditLine extends Pick<VersionEdit, 'options' | 'lineage' | 'session' | 'timeAnchor'> {
   /** 'encrypted' is that of a key line, which an encrypted disk does not show. */
   readonly format?: number | 'encrypted'
   readonly add?: readonly TableLine[]
@@ -96,6 +99,7 @@ function encodeEdit(edit: VersionEdit, format?: number): Pausing<Buffer> {
     ...(edit.member === undefined ? {} : { member: edit.member }),
     options: edit.options,
     lineage: edit.lineage,
+    session: edit.session,
     timeAnchor: edit.timeAnchor
   }
   return encodeListLine(line, 'add', edit.add, lineOfTable)
@@ -124,6 +128,7 @@ function editOf({ line, add }: DecodedLine): VersionEdit {
     ...(line.member === undefined ? {} : { member: line.member }),
     options: line.options,
     lineage: line.lineage,
+    session: line.session,
     timeAnchor: line.timeAnchor,
     dataFormat: dataFormatOf(Number(line.format))
   }
@@ -214,8 +219,12 @@ export const currentManifest = (disk: Disk, directory: string): Promise<string |
 
 function* readCurrent({ disk, directory }: Location): Task<string | undefined> {
   const path = join(directory, currentName)
-  if ((yield disk.statIfThere(path)) === undefined) return undefined
-  return manifestNameIn(path, yield* resultOf(disk.readFile(path, 4096)))
+  try {
+    return manifestNameIn(path, yield* resultOf(disk.readFile(path, 4096)))
+  } catch (error) {
+    if (isNotFound(error)) return undefined
+    throw error
+  }
 }
 
 export function manifestNameIn(path: string, bytes: Buffer): string {
@@ -295,6 +304,13 @@ function* writeFirst(place: Location, number: number, first: Buffer): Task<strin
  */
 const editBytesMax = { open: { bytes: 2 << 20, share: 1 }, closed: { bytes: 8 << 10, share: 1 / 8 } }
 
+export interface ManifestFile {
+  readonly name: string
+  readonly firstBytes: number
+  /** The size of the lines after the first. */
+  readonly editBytes: number
+}
+
 export class Manifest {
   readonly #place: Location
   #name: string
@@ -305,14 +321,29 @@ export class Manifest {
   #failure: unknown
   #editBytesMax = editBytesMax.open
   #firstBytes: number
-  /** The size of the lines after the first. */
-  #editBytes = 0
+  #editBytes: number
+  /** In a resumed manifest: the edit that adds the present session, until `begin` has written it. */
+  #opening: VersionEdit | undefined
+  /** Ends when that edit is on disk. */
+  #begun: Promise<void> | undefined
 
-  private constructor(place: Location, name: string, version: Version, firstBytes: number) {
-    this.#firstBytes = firstBytes
+  private constructor(place: Location, { name, firstBytes, editBytes }: ManifestFile, version: Version) {
     this.#place = place
     this.#name = name
+    this.#firstBytes = firstBytes
+    this.#editBytes = editBytes
     this.#version = version
+  }
+
+  /**
+   * Continues a file that has the version without its last session. `hasReaders`: the archive or the tokens of feeds
+   * will name that session, also after going back to a release that knows only whole lineages.
+   */
+  static resume(disk: Disk, directory: string, file: ManifestFile, version: Version, hasReaders: boolean): Manifest {
+    const manifest = new Manifest({ disk, directory }, file, version)
+    const { lineage } = version
+    manifest.#opening = { add: [], remove: [], ...(hasReaders ? { lineage } : { session: lineage?.sessions.at(-1) }) }
+    return manifest
   }
 
   /** Creates a manifest with this version, and makes it the current one. */
@@ -327,7 +358,50 @@ export class Manifest {
     const first = await inTurns(encodeStateSteps(version, nextNumber))
     const name = await startTask(writeFirst(place, number, first))
     await startTask(renameCurrent(place))
-    return new Manifest(place, name, version, first.length)
+    return new Manifest(place, { name, firstBytes: first.length, editBytes: 0 }, version)
+  }
+
+  /** False while a resumed manifest has had nothing to record. */
+  get hasBegun(): boolean {
+    return this.#opening === undefined
+  }
+
+  /**
+   * Has to precede the first record of the log. A resumed manifest then writes its session at once, so that a kill
+   * leaves it and other processes find it. The returned promise is finishable, and ends when it is on disk.
+   */
+  begin(nextNumber: () => number): Promise<void> | undefined {
+    if (this.#opening === undefined) return this.#begun
+    if (this.#failure !== undefined) throw this.#failure
+    const { disk, directory } = this.#place
+    const line = atOnce(encodeEdit(this.#opening))
+    try {
+      const file = callNative(() => native.appendNow(disk.fs, join(directory, this.#name), line))
+      this.#editBytes += line.length
+      this.#begun = this.#queue.add(this.#sync(file))
+    } catch (error) {
+      if (!isNotFound(error) && !isWriteDenied(error)) {
+        if (!isOutOfDescriptors(error)) this.#failure = error
+        throw error
+      }
+      // The file was removed, or belongs to another user. The first line of a new one has the session.
+      this.#editBytes = Number.POSITIVE_INFINITY
+      this.#begun = this.#queue.add(this.#renew(nextNumber, 1, 0))
+    }
+    this.#opening = undefined
+    this.#begun.catch(noop)
+    return this.#begun
+  }
+
+  *#sync(file: native.AppendFile): Task<void> {
+    try {
+      yield outcome(native.append(this.#place.disk.executor, file, noBytes))
+    } catch (error) {
+      this.#failure = error
+      throw error
+    } finally {
+      native.release(file)
+    }
   }
 
   /** Whether the errors so far have changed nothing, or only what `renew` repairs. */
@@ -337,7 +411,8 @@ export class Manifest {
 
   /**
    * Appends the edit that `make` returns, if any, and then calls `install` with it. Both happen in the order of the
-   * calls. If `planned` has the changes of that edit's files, their effect is computed in steps beforehand.
+   * calls. If `planned` has the changes of that edit's files, their effect is computed in steps beforehand. REQUIRES:
+   * `renew` has succeeded.
    */
   append(
     make: () => VersionEdit | undefined,
@@ -419,7 +494,7 @@ export class Manifest {
       throw this.#failure
     }
     this.#name = name
-    this.#failure = undefined
+    this.#failure = this.#opening = undefined
     this.#version = version
     this.#firstBytes = first.length
     this.#editBytes = 0
@@ -440,9 +515,10 @@ export class Manifest {
     const { disk, directory } = this.#place
     let named: string | undefined
     try {
-      const isThere = (yield disk.statIfThere(join(directory, this.#name))) !== undefined
+      const stat = disk.statIfThere(join(directory, this.#name))
+      stat.catch(noop)
       named = yield* readCurrent(this.#place)
-      if (isThere && named === this.#name) return true
+      if ((yield stat) !== undefined && named === this.#name) return true
     } catch (error) {
       // An I/O error does not prove that the files have changed.
       return !(error instanceof VarveError && error.code === 'VARVE_CORRUPTION')

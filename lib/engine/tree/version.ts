@@ -92,7 +92,7 @@ export interface Ancestor extends Pick<Lineage, 'line' | 'sessions'> {
 export interface Lineage {
   readonly line: string
   /** The latest sessions that have written, oldest first, each with the last sequence before it. */
-  readonly sessions: readonly (readonly [id: string, after: number])[]
+  readonly sessions: readonly Session[]
   /** In a copy: the position at which it left the original, and the sequence of the same state in this lineage. */
   readonly fork?: { readonly origin: ResumePoint; readonly sequence: number; readonly seal?: number }
   /**
@@ -123,6 +123,8 @@ export interface VersionEdit {
   /** The options that change. */
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
+  /** A session to add to the lineage. */
+  readonly session?: Session | undefined
   readonly timeAnchor?: TimeAnchor | undefined
   readonly dataFormat?: DataFormat | undefined
 }
@@ -312,10 +314,22 @@ function withState(version: Version, edit: VersionEdit, levels: Levels): Version
     syncedIndex: edit.syncedIndex ?? version.syncedIndex,
     ...(member === undefined ? {} : { member }),
     options: edit.options === undefined ? version.options : changedOptions(version.options, edit.options),
-    lineage: edit.lineage ?? version.lineage,
+    lineage: edit.lineage ?? (edit.session ? version.lineage && plusSession(version.lineage, edit.session) : version.lineage),
     timeAnchor: edit.timeAnchor ?? version.timeAnchor,
     dataFormat: laterFormat(version.dataFormat, edit.dataFormat)
   }
+}
+
+export type Session = readonly [id: string, after: number]
+
+/** Bounds the manifest. The sessions of older positions are not checked. */
+export const sessionsMax = 256
+
+/** Leaves out the sessions that have written nothing. */
+export function plusSession(lineage: Lineage, session: Session): Lineage {
+  const { sessions } = lineage
+  const written = sessions.findLastIndex(([, after]) => after < session[1]) + 1
+  return { ...lineage, sessions: [...sessions.slice(Math.max(0, written + 1 - sessionsMax), written), session] }
 }
 
 const withGarbage = (file: TableFile, bytes: number | undefined): TableFile =>

@@ -25,7 +25,7 @@ export async function examineLog(
   const engine = native.createEngine(disk.executor, disk.fs, 0)
   const memtable = native.createMemtable(engine, memtableBytes)
   try {
-    const { index } = await replay(engine, directory, walNumbers, version, memtable, null)
+    const { index } = await replay(engine, directory, walNumbers, version, memtable)
     return { lastIndex: index }
   } catch (error) {
     return { error: damageOf(error) }

@@ -111,7 +111,7 @@ export class LiveRecovery {
     let isValid = false
     try {
       const evidence = readsLog ? version : { ...version, syncedIndex: 0 }
-      const { cut } = await replay(replayed, directory, segments, evidence, memtable, null)
+      const { cut } = await replay(replayed, directory, segments, evidence, memtable)
       const after = needsLog ? await this.#readManifest() : { name, version }
       isValid = after.name === name && after.version.flushed.index === version.flushed.index
       return isValid ? { version, tables, memtable, replayed, cut } : undefined

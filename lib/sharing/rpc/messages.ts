@@ -5,7 +5,7 @@ import { type ErrorCode, toVarveError, VarveError } from '../../base/errors.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { textOfKey } from '../../bytes/codec.ts'
 import type { Disk } from '../../disk/fs.ts'
-import { readIdentity } from '../../disk/identity.ts'
+import { directoryIdOf, readIdentity } from '../../disk/identity.ts'
 import type { Lineage } from '../../engine/tree/lineage.ts'
 import type { Check } from '../../engine/write/checks.ts'
 import type { SentRequest } from './collection-messages.ts'
@@ -125,8 +125,7 @@ export const ownerPort = 0
  * the same identity, and large inode numbers are rounded, so it takes both.
  */
 export async function sharedName(disk: Disk, directory: string): Promise<string> {
-  const [{ device, inode }, identity] = await Promise.all([disk.stat(directory), readIdentity(disk, directory)])
-  return `${device} ${inode} ${identity}`
+  return directoryIdOf(...(await Promise.all([disk.stat(directory), readIdentity(disk, directory)])))
 }
 
 export function sentError(cause: unknown): SentError {

@@ -168,6 +168,8 @@ void Replay::TakeState() {
   for (size_t at = 0; at < segments_.size(); ++at) {
     if (!used[at]) result_->unused.push_back(segments_[at].path());
   }
+  result_->ends_with_file = !extents_.empty() && result_->unused.empty() && log_.can_continue() &&
+                            state.end.end == segments_.back().size;
 }
 
 Status Replay::Deliver(Memtable* memtable, const ReplayVisitor& record) {

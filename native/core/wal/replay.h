@@ -45,6 +45,8 @@ struct ReplayResult {
   std::string cut_file;
   uint64_t cut_offset = 0;
   std::string cut_reason;
+  // The log ends with the file of its last segment, and no listed segment is unused.
+  bool ends_with_file = false;
 };
 
 // Applies the entries in (flushed.index, apply_to] to `memtable`, and passes every accepted entry

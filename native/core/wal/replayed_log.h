@@ -35,6 +35,8 @@ class ReplayedLog {
   const LogIndex& index() const { return index_; }
   LogIndex TakeIndex() { return std::move(index_); }
   bool discarded() const { return discarded_; }  // the flushed position is of another history
+  // Whether a further record of the last segment would follow the last entry. REQUIRES: Finish.
+  bool can_continue() const { return !discarded_ && cursor_.index == tail_.index; }
 
  private:
   void Start(const SegmentHeader& header);

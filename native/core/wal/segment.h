@@ -66,7 +66,7 @@ class WalSegment {
   // The highest synced index that its records state; of the appending thread.
   uint64_t max_synced_index_ = 0;
   // An earlier process wrote it. The page cache may show data that never reached the disk, so the
-  // segment is never appended to or synced.
+  // segment is never appended to or synced. Wal::Resume replaces it by one that is not read-only.
   bool read_only_ = false;
 };
 

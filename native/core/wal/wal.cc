@@ -67,7 +67,7 @@ void Wal::Activate(std::shared_ptr<WalSegment> segment) {
 }
 
 Status Wal::Rotate(std::shared_ptr<WalSegment> segment, const SegmentIdentity& identity) {
-  if (!restarted_) return Status::InvalidArgument("a replayed wal begins with Restart");
+  if (!restarted_) return Status::InvalidArgument("a replayed wal has not been continued");
   VARVE_TRY(CheckNewSegment(*segment, identity));
   segment->SetHeader(NewSegmentHeader(identity));
   VARVE_TRY(WriteHeader(segment.get()));
@@ -123,12 +123,14 @@ Status Wal::sealed() const {
 
 uint64_t Wal::segment_bytes() const {
   std::lock_guard<std::mutex> lock(mutex_);
-  return active_ != nullptr ? active_->bytes() : 0;
+  return segments_.empty() ? 0 : segments_.rbegin()->second->bytes();
 }
 
 uint64_t Wal::reserved_bytes() const {
   std::lock_guard<std::mutex> lock(mutex_);
-  return active_ != nullptr ? std::max(active_->bytes(), active_->file_->reserved()) : 0;
+  if (segments_.empty()) return 0;
+  const WalSegment& last = *segments_.rbegin()->second;
+  return std::max(last.bytes(), last.file_->reserved());
 }
 
 uint64_t Wal::used_bytes() const {
@@ -138,13 +140,14 @@ uint64_t Wal::used_bytes() const {
   return bytes;
 }
 
-Status Wal::Trim() {
+Status Wal::Trim(uint64_t spare_bytes) {
   if (poisoned_.load(std::memory_order_acquire)) return poison();
   if (active_ == nullptr || active_->file_->holds_writes()) return Status::Ok();
-  if (active_->file_->reserved() <= active_->bytes()) return Status::Ok();
+  const uint64_t size = active_->bytes() + spare_bytes;
+  if (active_->file_->reserved() <= size) return Status::Ok();
   // A process that has taken the directory may have recycled the file under another name.
   VARVE_TRY(active_->file_->CheckName());
-  return active_->file_->Truncate(active_->bytes());
+  return active_->file_->Truncate(size);
 }
 
 bool Wal::CloseFiles() {

@@ -1,7 +1,7 @@
 // Wal: the write-ahead log of a database, which is also its Raft log. It consists of segments of
 // records; wal/format.h specifies them.
 //
-// Thread safety: Append, SetHardState, MarkSynced, Rotate, Restart, TruncateAfter, Reset,
+// Thread safety: Append, SetHardState, MarkSynced, Rotate, Restart, Resume, TruncateAfter, Reset,
 // DropBefore, Trim and CloseFiles by one thread at a time. No other sync may run from
 // BeginDirectSync to EndDirectSync. Everything else by any thread.
 #pragma once
@@ -57,8 +57,9 @@ struct SegmentMerging {
 //    after a restart. The next entry uses its index again, but not its sequences.
 // 3. Each record states how much of the log was on disk when it was written. From this, replay can
 //    tell a torn end from damage. Truncation lowers synced_index before anything new is written.
-// 4. Segments that an earlier process wrote are only read. Restart copies the entries that are not
-//    known to be on disk into a new segment, and those of short segments.
+// 4. A replayed log continues by Restart or by Resume. Restart only reads the earlier segments. It
+//    copies the entries that are not known to be on disk into a new segment, and those of short
+//    segments. Resume appends to the last segment, and is for a log that was closed.
 // 5. After HoldWrites, records wait in memory for the next sync (see wal/file.h) as soon as
 //    everything before them is on disk. This is for callers that confirm a write only when it is on
 //    disk.
@@ -81,11 +82,18 @@ class Wal {
   Status Restart(std::shared_ptr<WalSegment> segment, const SegmentIdentity& identity,
                  uint64_t flushed_index, std::vector<std::string>* replaced,
                  const SegmentMerging& merging = {});
+  // Whether all entries are on disk, and this process may append to the last segment, whose file
+  // has no other name. Changes nothing.
+  bool CanResume(FileSystem* fs) const;
+  // Makes the last segment the active one, with an elastic file. Waits for no sync. After a failure
+  // the log is unchanged. REQUIRES: CanResume, and ReplayResult::ends_with_file.
+  Status Resume(const std::shared_ptr<FileSystem>& fs, uint64_t reserved_max);
   // Frees the space behind the records of the segments that earlier processes have written. A
   // failure only leaves that space in use. REQUIRES: Restart has succeeded.
   void TrimReplayed(FileSystem* fs);
-  // Frees the space behind the records of the active segment, unless writes are held.
-  Status Trim();
+  // Frees the space behind the records of the active segment but for `spare_bytes`, unless writes
+  // are held.
+  Status Trim(uint64_t spare_bytes = 0);
   // Closes the files that this Wal has written until their next use. Returns false unless all of
   // them are elastic and on disk. If an append cannot open its file again, it fails without
   // poisoning the log.
@@ -153,8 +161,8 @@ class Wal {
 
   Status poison() const;            // the first error; ok if there was none
   Status sealed() const;            // why appends fail until Rotate; ok if they do not
-  uint64_t segment_bytes() const;   // of the active segment
-  uint64_t reserved_bytes() const;  // of the active segment, with its records
+  uint64_t segment_bytes() const;   // of the last segment
+  uint64_t reserved_bytes() const;  // of the last segment, with its records
   uint64_t used_bytes() const;      // of all segments, without the space behind their records
   uint64_t bytes_appended() const { return bytes_appended_.load(std::memory_order_relaxed); }
   uint64_t syncs() const { return syncs_.load(std::memory_order_relaxed); }
@@ -169,7 +177,7 @@ class Wal {
     uint64_t end = 0;
   };
 
-  // Segments: wal/wal.cc and restart.cc.
+  // Segments: wal/wal.cc, restart.cc and resume.cc.
   Status CheckNewSegment(const WalSegment& segment, const SegmentIdentity& identity) const;
   SegmentHeader NewSegmentHeader(const SegmentIdentity& identity) const;
   Status WriteHeader(WalSegment* segment);

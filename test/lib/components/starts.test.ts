@@ -122,9 +122,11 @@ async function bloated(segments: number, longAt: number): Promise<Machine> {
     const request = {
       segments: names.map((name) => ({ path: `${directory}/${name}`, number: Number.parseInt(name, 10) })),
       ...{ flushedIndex: 0, flushedTerm: 0, flushedSequence: 0, flushedTimeMs: 0, syncedIndex: 0, memtable },
-      copyTo: { segment, number, id: new Uint8Array(16).fill(i), life: new Uint8Array(8).fill(i) }
+      isOwner: true
     }
     await machine.run(outcome(native.replayJob(engine, request)))
+    const identity = { number, id: new Uint8Array(16).fill(i), life: new Uint8Array(8).fill(i) }
+    await machine.run(outcome(native.restartJob(engine, { segment, ...identity, flushedIndex: 0 })))
     const value = 'v'.repeat(i === longAt ? 300_000 : 10)
     const { frame, payload } = batchesOf((batch) => batch.put(1, `key ${i}`, value), 1)
     native.appendRecord(engine, 1, 1, i, 1, 1, frame as Buffer, payload.length)

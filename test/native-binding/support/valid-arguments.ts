@@ -161,6 +161,7 @@ export const validArguments: Record<FunctionName, Make> = {
   holdDirectory: ({ executor, fs }) => [executor, fs, '/d'],
   openAppend: (objects) => [...path(objects), 1],
   append: ({ executor, file }) => [executor, file, bytes(10)],
+  appendNow: ({ fs }) => [fs, '/d/log', bytes(10)],
   checksumFile: ({ executor, fs }) => [executor, fs, '/d/1.sst'],
   copyFile: ({ executor, fs }) => [executor, fs, '/d/1.sst', fs, '/d/copy'],
   identifyTable: ({ executor, fs }) => [executor, fs, '/d/1.sst'],
@@ -255,7 +256,7 @@ export const validArguments: Record<FunctionName, Make> = {
   activateSegment: ({ engine, segment }) => [engine, segment, 2, idOf(2), lifeOf(2)],
   segmentBytes: ({ segment }) => [segment],
   walSizes: ({ engine }) => [engine],
-  trimWal: ({ engine }) => [engine],
+  trimWal: ({ engine }) => [engine, 0],
   closeWalFiles: ({ engine }) => [engine],
   write,
   writeJob: write,
@@ -280,7 +281,7 @@ export const validArguments: Record<FunctionName, Make> = {
   recordTerm: ({ engine }) => [engine, 1],
   truncateAfter: ({ engine }) => [engine, 1],
   dropSegments: ({ engine }) => [engine, 1],
-  replayJob: ({ executor, fs, segment }) => {
+  replayJob: ({ executor, fs }) => {
     const engine = native.createEngine(executor, fs, 1000)
     const request = {
       segments: [{ path: '/d/1.wal', number: 1, id: idOf(1), endOffset: 0 }],
@@ -291,10 +292,12 @@ export const validArguments: Record<FunctionName, Make> = {
       syncedIndex: 0,
       applyTo: 1000,
       memtable: native.createMemtable(engine, 1000),
-      copyTo: { segment, number: 2, id: idOf(2), life: lifeOf(2) }
+      isOwner: true
     }
     return [engine, request]
   },
+  restartJob: ({ engine, segment }) => [engine, { segment, number: 2, id: idOf(2), life: lifeOf(2), flushedIndex: 0 }],
+  resumeWal: ({ engine }) => [engine, 1000],
   describeSegment: ({ executor, fs }) => [executor, fs, '/d/1.wal'],
   get: (objects) => [...lookup(objects), bytes(100), 0],
   getBytes: (objects) => [...lookup(objects), bytes(100), 0],

@@ -4,8 +4,7 @@
 // The tables have all of these writes. So a log object that is lost or does not fit only shortens the history.
 
 import { noBytes } from '../../../base/empty.ts'
-import { sessionsMax } from '../../../engine/tree/lineage.ts'
-import type { Ancestor, Version } from '../../../engine/tree/version.ts'
+import { type Ancestor, sessionsMax, type Version } from '../../../engine/tree/version.ts'
 import type { Settings } from '../../../options/options.ts'
 import { optionsAtOpen, settingsWith } from '../../../options/stored-options.ts'
 import { isUnreadable } from '../../copies/repository/repository.ts'

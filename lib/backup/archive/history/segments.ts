@@ -76,7 +76,7 @@ export class HistorySegments {
     const engine = this.#engine
     const last = this.last
     if (engine === undefined || last === undefined || this.#bytes === 0) return
-    await outcome(native.trimWal(engine))
+    await outcome(native.trimWal(engine, 0))
     await outcome(native.syncJob(engine, false))
     // This only closes the files of the earlier segments.
     native.dropSegments(engine, last.index)

@@ -31,19 +31,11 @@ export const productionMutants: readonly Mutant[] = [
     seedClass: 'ends',
     edits: [
       {
-        file: 'lib/components/recovery.ts',
-        find: 'const replayed = await replay(engine, directory, walNumbers, state.version, memtable, copyTo, applies)',
-        // The mutant treats everything that it can read as synced, because recovery does not sync flushed entries
+        file: 'lib/components/restart.ts',
+        find: 'flushedIndex: version.flushed.index }',
+        // The mutant treats everything that it can read as synced, because a restart does not sync flushed entries
         // again.
-        replace: `const probe = native.createEngine(environment.executor, environment.fs, 0)
-  const scratch = native.createMemtable(probe, settings.memtableBytes)
-  const seen = await replay(probe, directory, walNumbers, state.version, scratch, null, applies)
-  native.release(scratch)
-  native.release(probe)
-  const { flushed } = state.version
-  const end = role === 'member' ? { ...flushed, index: seen.index, term: seen.term } : flushed
-  const trusted = { ...state.version, flushed: end }
-  const replayed = await replay(engine, directory, walNumbers, trusted, memtable, copyTo, applies)`
+        replace: 'flushedIndex: version.member === undefined ? version.flushed.index : native.walState(engine).index }'
       },
       // Disables an assertion about the last sequence, which would stop the mutant before the bug has an effect.
       {
