@@ -35,18 +35,18 @@ export function cgroupLimitBytes(read: (path: string) => string = fileTextOf): n
   return Math.min(...paths.flatMap((path) => [read(`${path}/memory.max`), read(`${path}/memory.high`)].map(limitIn)))
 }
 
-/** It is read once, because each `open` needs it. */
-let availableBytes: number | undefined
+/** The limits of the machine. They are read once, because each `open` needs them. @internal */
+export const machineLimits: { memoryBytes: number | undefined } = { memoryBytes: undefined }
 
 /** The memory of the machine, or the limit of the container if that is lower. */
 export function availableMemoryBytes(): number {
   // If there is no limit, constrainedMemory returns 0 or a number larger than any memory.
-  availableBytes ??= Math.min(
+  machineLimits.memoryBytes ??= Math.min(
     process.constrainedMemory() || Number.POSITIVE_INFINITY,
     process.platform === 'linux' ? cgroupLimitBytes() : Number.POSITIVE_INFINITY,
     totalmem()
   )
-  return availableBytes
+  return machineLimits.memoryBytes
 }
 
 /** A buffer of at least this size is freed as soon as it has been copied. */

@@ -110,7 +110,7 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
     if (isOwner && writer.failure === undefined) {
       await recordSyncedIndex(components, manifest)
       // This comes last, because it tells the next open that the directory was closed.
-      await log.trim()
+      await log.trim(0)
     }
   } catch (error) {
     failure ??= error

@@ -8,6 +8,7 @@ import type { Disk } from '../disk/fs.ts'
 import { writeIdentity } from '../disk/identity.ts'
 import { outcome } from '../disk/jobs.ts'
 import { renewKeyCopies } from '../disk/key-files.ts'
+import { together } from '../disk/together.ts'
 import { firstReservedBytes } from '../engine/log/log.ts'
 import { mergingOf, trimReplayed } from '../engine/log/replayed-segments.ts'
 import type { Retention } from '../engine/log/retention.ts'
@@ -46,8 +47,10 @@ export async function restart(
   const { disk, directory, engine, names, version } = replayed
   // These precede the first segment. Without the key line, an open without the key would remove it as unused.
   if (disk.key !== undefined) await renewKeyCopies(disk, directory)
-  if (!names.includes(identityName)) await writeIdentity(disk, directory, Buffer.from(identity, 'base64url'))
-  const replaced = await restartLog(replayed, settings, environment)
+  const [, replaced] = await together([
+    names.includes(identityName) || writeIdentity(disk, directory, Buffer.from(identity, 'base64url')),
+    restartLog(replayed, settings, environment)
+  ])
   // The log was copied to a new segment and synced, and a torn end was cut off. So its present end is certain.
   const syncedIndex = provable(version, native.walState(engine))
   const number = replayed.nextNumber + 1

@@ -5,6 +5,8 @@
 // member, and one with a history.
 
 import native from '#native'
+import { noop } from '../base/empty.ts'
+import { together } from '../disk/together.ts'
 import type { Scheduler } from '../engine/compaction/scheduler.ts'
 import type { Log } from '../engine/log/log.ts'
 import { shortSegmentBytes } from '../engine/log/replayed-segments.ts'
@@ -114,12 +116,18 @@ export function freezeBeforeClose(components: ShrinkingContext): void {
 // The next run continues the last segment, and the history is shortened by whole segments.
 async function endLongSegment({ log, tree, settings, recovered }: ShrinkingContext): Promise<void> {
   if (settings.historyBytes === 0 || tree.version.member !== undefined) return
-  await log.shrink(tree.version.flushed.index, shortSegmentBytes(recovered.segmentBytes, settings.historyBytes))
+  if (log.activeUsedBytes < shortSegmentBytes(recovered.segmentBytes, settings.historyBytes)) return
+  await log.trim(0)
+  await log.shrink(tree.version.flushed.index, 0)
 }
 
 export async function shrinkAtClose(components: ShrinkingContext): Promise<void> {
   await components.log.stopReserving()
-  if (isLogLong(components, longBytesMin.start)) await flushMemtable(components)
+  if (isLogLong(components, longBytesMin.start)) {
+    // Dropping the flushed segment needs both, and repeats what fails here.
+    const { log } = components
+    await together([flushMemtable(components), log.trySync(), log.prepare().catch(noop)])
+  }
   // Without space for another segment the flushed one stays until the next open.
   await dropFlushed(components).catch(() => undefined)
   await endLongSegment(components).catch(() => undefined)

@@ -7,7 +7,8 @@ import { invalid, lockAdvice, VarveError } from '../base/errors.ts'
 import { checkPermission } from '../base/permissions.ts'
 import { keepAliveTimers, timers } from '../base/timers.ts'
 import { join, lockName, parentOf } from './files.ts'
-import type { Disk } from './fs.ts'
+import { type Disk, isNotFound } from './fs.ts'
+import { together } from './together.ts'
 
 /**
  * Creates the directory and its missing parents, and syncs each new name. Returns the paths that were created,
@@ -20,10 +21,16 @@ export async function makeDirectories(disk: Disk, directory: string): Promise<st
 
 async function makeWithParents(disk: Disk, directory: string): Promise<string[]> {
   const parent = parentOf(directory)
-  const made =
-    parent !== directory && (await disk.statIfThere(parent)) === undefined ? await makeWithParents(disk, parent) : []
-  await disk.makeDirectory(directory)
-  await disk.syncDirectory(parent)
+  const make = () => together([disk.makeDirectory(directory), disk.syncDirectory(parent)])
+  const made = await make().then(
+    () => [],
+    async (error: unknown) => {
+      if (!isNotFound(error) || parent === directory) throw error
+      const parents = await makeWithParents(disk, parent)
+      await make()
+      return parents
+    }
+  )
   return [...made, directory]
 }
 

@@ -2,7 +2,6 @@
 // CURRENT, LOCK, IDENTITY, MANIFEST-000001 and 000001.sst, which recovery and repair would take for damaged ones of varve.
 // Recognition only reads. It has to come before the lock, which writes to LOCK.
 
-import { noop } from '../base/empty.ts'
 import { VarveError } from '../base/errors.ts'
 import { contentOfFile } from './checked-line.ts'
 import { currentName, identityName, join, parseName } from './files.ts'
@@ -23,18 +22,17 @@ export async function otherStoreAt(
   path: string,
   listing = disk.list(path)
 ): Promise<OtherStore | undefined> {
-  const startOfCurrent = disk.readRange(join(path, currentName), 0, startBytes)
-  let names: string[]
+  const startOfFile = (name: string): Promise<Buffer> => disk.readRange(join(path, name), 0, startBytes).catch(emptyIfGone)
+  let found: [names: string[], current: Buffer]
   try {
-    ;[names] = await together([listing, startOfCurrent.catch(noop)])
+    found = await together([listing, startOfFile(currentName)])
   } catch (error) {
-    if (await isLmdbFile(disk, path)) return lmdbAt(path)
     if (isNotFound(error)) return undefined
+    if (await isLmdbFile(disk, path)) return lmdbAt(path)
     throw error
   }
-  const startOf = async (name: string): Promise<Buffer> =>
-    names.includes(name) ? disk.readRange(join(path, name), 0, startBytes).catch(emptyIfGone) : Buffer.alloc(0)
-  const current = names.includes(currentName) ? await startOfCurrent.catch(emptyIfGone) : Buffer.alloc(0)
+  const [names, current] = found
+  const startOf = async (name: string): Promise<Buffer> => (names.includes(name) ? startOfFile(name) : Buffer.alloc(0))
   if (contentOfFile(current) !== undefined) return undefined
 
   const level: OtherStore = {

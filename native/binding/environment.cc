@@ -55,6 +55,7 @@ void Environment::EndWork(void* data) {
   environment->outcomes_.Take().clear();
   environment->handles_.Clear();
   environment->executors_.clear();
+  environment->thread_keeper_.reset();
 }
 
 void Environment::OnWake(napi_env env, napi_value, void* context, void*) {

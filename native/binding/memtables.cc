@@ -25,7 +25,7 @@ class MemtableEnd {
     // and the executor's destructor would wait for the task that is calling this function.
     const bool is_owner = std::this_thread::get_id() == owner_;
     const std::shared_ptr<Executor> executor = is_owner ? executor_.lock() : nullptr;
-    if (!executor || memtable->bytes() <= kFreedAtOnceMax) {
+    if (!executor || memtable->used_bytes() <= kFreedAtOnceMax) {
       delete memtable;
     } else {
       executor->Submit(Lane::kFlush, [memtable] { delete memtable; });

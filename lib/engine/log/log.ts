@@ -134,7 +134,7 @@ export class Log {
     this.#buffering = new WriteBuffering(options.engine)
     // Switching early leaves room for the record that fills the segment. Longer files are reused only in a burst.
     this.#fullBytes = options.segmentBytes - (options.segmentBytes >>> 4)
-    this.#bytes = native.walSizes(options.engine).activeUsedBytes
+    this.#bytes = this.activeUsedBytes
     this.#firstIndex = this.state().firstIndex
     this.#retention = options.retention
     this.#reservesAhead = options.isMember
@@ -173,6 +173,10 @@ export class Log {
 
   get #activeBytes(): number {
     return native.walSizes(this.#options.engine).activeBytes
+  }
+
+  get activeUsedBytes(): number {
+    return native.walSizes(this.#options.engine).activeUsedBytes
   }
 
   /** The size of the records in all segments. */
@@ -472,7 +476,11 @@ export class Log {
     if (this.#retention.outlivesProcess) yield* this.#trySync()
   }
 
-  /** Returns whether the log is synced. */
+  /** Resolves to whether the log is synced. */
+  trySync(): Promise<boolean> {
+    return startTask(this.#trySync())
+  }
+
   *#trySync(): Task<boolean> {
     try {
       yield withShortcut(this.sync(), () => this.syncNow())
@@ -555,7 +563,7 @@ export class Log {
 
   /** Replaces an active segment that has `bytesMin` of records, and drops it if its entries are flushed. */
   async shrink(index: number, bytesMin: number = this.#fullBytes): Promise<void> {
-    if (this.#closed || native.walSizes(this.#options.engine).activeUsedBytes < bytesMin) return
+    if (this.#closed || this.activeUsedBytes < bytesMin) return
     await this.prepare()
     if (await this.#options.whenFree(() => this.rotate())) await this.dropBelow(index)
   }
@@ -575,10 +583,10 @@ export class Log {
     if (!this.#reservesAhead && !this.keepsNext) await this.#removePrepared()
   }
 
-  /** Frees the space that the active segment has reserved, unless it is little and the log may still use it. */
-  async trim(): Promise<void> {
+  /** Frees the space that the active segment has reserved, unless it is at most `keptBytes`. */
+  async trim(keptBytes: number = 2 * firstReservedBytes): Promise<void> {
     const { activeBytes, activeUsedBytes } = native.walSizes(this.#options.engine)
-    if (activeBytes - activeUsedBytes <= (this.#closed ? 0 : 2 * firstReservedBytes)) return
+    if (activeBytes - activeUsedBytes <= keptBytes) return
     try {
       this.#buffering.expect(false)
       await outcome(native.trimWal(this.#options.engine, this.#closed ? 0 : spareBytes))

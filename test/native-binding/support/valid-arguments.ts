@@ -297,7 +297,14 @@ export const validArguments: Record<FunctionName, Make> = {
     return [engine, request]
   },
   restartJob: ({ engine, segment }) => [engine, { segment, number: 2, id: idOf(2), life: lifeOf(2), flushedIndex: 0 }],
-  resumeWal: ({ engine }) => [engine, 1000],
+  resumeWal: ({ executor, fs, engine: writer }) => {
+    stepped(executor, native.trimWal(writer, 0))
+    const engine = native.createEngine(executor, fs, 1000)
+    const flushed = { flushedIndex: 0, flushedTerm: 0, flushedSequence: 0, flushedTimeMs: 0, syncedIndex: 0 }
+    const request = { segments: [{ path: '/d/1.wal', number: 1 }], ...flushed, isOwner: true }
+    stepped(executor, native.replayJob(engine, { ...request, memtable: native.createMemtable(engine, 1000) }))
+    return [engine, 1000]
+  },
   describeSegment: ({ executor, fs }) => [executor, fs, '/d/1.wal'],
   get: (objects) => [...lookup(objects), bytes(100), 0],
   getBytes: (objects) => [...lookup(objects), bytes(100), 0],

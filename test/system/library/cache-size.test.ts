@@ -1,6 +1,7 @@
 // Tests how the block cache grows beside files that take more than half of the memory.
 import { afterEach, beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
+import { machineLimits } from '../../../lib/base/memory.ts'
 import { type OpenOptions, settingsOf } from '../../../lib/options/options.ts'
 import { Machine, machineTime, useMachineTime } from '../../lib/support/machine.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
@@ -10,9 +11,14 @@ afterEach(() => void vi.restoreAllMocks())
 
 const MiB = 2 ** 20
 
+function limitMemory(bytes: number): void {
+  vi.spyOn(process, 'constrainedMemory').mockReturnValue(bytes)
+  machineLimits.memoryBytes = undefined
+}
+
 /** A database with files of 20 MB by default. Its block cache has the default size of 64 MiB. */
 async function filled(memoryBytes: number, options: OpenOptions = {}, entries = 2000) {
-  vi.spyOn(process, 'constrainedMemory').mockReturnValue(memoryBytes)
+  limitMemory(memoryBytes)
   const machine = new Machine(1)
   const db = await machine.run(machine.open({ compression: 'none', memoryBytes: 256 * MiB, ...options }))
   for (let i = 0; i < entries; i++) void db.put(`${i}`, 'v'.repeat(10_000))
@@ -80,19 +86,19 @@ test.each([
   [512, { memoryBytes: 256, memtableBytesMax: 16, cacheBytesMax: 144 }],
   [2048, { memoryBytes: 592, memtableBytesMax: 21, cacheBytesMax: 423 }]
 ])('the defaults fit a container of %i MiB', (containerMiB, sizes) => {
-  vi.spyOn(process, 'constrainedMemory').mockReturnValue(containerMiB * MiB)
+  limitMemory(containerMiB * MiB)
   const inBytes = Object.entries(sizes).map(([name, size]) => [name, size * MiB])
   expect(settingsOf()).toMatchObject(Object.fromEntries(inBytes))
 })
 
 test('a cache size that is given has room beside the memtables, and bounds indexes too', () => {
-  vi.spyOn(process, 'constrainedMemory').mockReturnValue(256 * MiB)
+  limitMemory(256 * MiB)
   const settings = settingsOf({ blockCacheBytes: 100 * MiB })
   expect(settings).toMatchObject({ memoryBytes: 140 * MiB, cacheBytesMax: 100 * MiB })
 })
 
 test('indexes take more than the room for data, also while no timer runs', async () => {
-  vi.spyOn(process, 'constrainedMemory').mockReturnValue(32 * MiB)
+  limitMemory(32 * MiB)
   const machine = new Machine(1)
   const db = await machine.run(machine.open({ memoryBytes: 256 * MiB, compression: 'none' }))
   const keys = Array.from({ length: 3000 }, (_, i) => `${i}`.padEnd(4000, 'k'))
