@@ -398,13 +398,12 @@ export class Log {
 
   async #runSyncs(): Promise<void> {
     this.#running = true
-    this.#syncBeganMs = timers.monotonicMs()
     while (this.#waiting !== undefined) {
+      this.#syncBeganMs = timers.monotonicMs()
       if (this.#sessionSync !== undefined) await this.#sessionSync
       const waiter: PromiseWithResolvers<void> = this.#waiting
       this.#waiting = undefined
       this.lastSync = waiter.promise
-      this.#syncBeganMs = timers.monotonicMs()
       this.#appended = false
       try {
         if (this.#sessionFailure !== undefined) throw this.#sessionFailure
