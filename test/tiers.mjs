@@ -95,7 +95,9 @@ export const longParts = {
   simulation: { tests: 'server/simulation/ system/cluster/simulation' },
   commands: { tests: 'server/core/commands/' },
   server: { tests: 'server/' },
-  'disk-faults': { tests: 'system/library/campaigns/faults system/library/campaigns/short-writes' },
+  'disk-faults': {
+    tests: 'system/library/campaigns/faults system/library/campaigns/short-writes system/library/campaigns/visits'
+  },
   'encrypted-faults': {
     tests: 'system/library/campaigns/encrypted/faults system/library/campaigns/encrypted/short-writes'
   },
@@ -185,7 +187,7 @@ export const releaseCheck = {
     system/library/kill system/library/power-cut
     system/library/campaigns/faults system/library/campaigns/short-writes system/library/campaigns/damage
     system/library/campaigns/repair system/library/campaigns/busy-crashes system/library/campaigns/copy-faults
-    system/library/campaigns/member-crashes system/library/campaigns/encrypted/
+    system/library/campaigns/member-crashes system/library/campaigns/visits system/library/campaigns/encrypted/
     server/simulation/simulation server/simulation/lasting system/cluster/simulation system/shards/simulation
     system/cluster/kill system/cluster/all-killed system/cluster/power-cut system/cluster/exactly-once
     system/cluster/transactions system/cluster/partition`,

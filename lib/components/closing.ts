@@ -45,9 +45,7 @@ async function closeOnce(components: Components): Promise<void> {
   if (components.archiver !== undefined) await components.archiver.close()
   await Promise.all(components.pins.live().map((pinned) => pinned.release()))
   components.pins.close()
-  const { manifest } = recovered
-  if (manifest?.hasBegun === false && !components.activation.isActive) await endVisit(components)
-  else if (manifest !== undefined) failure = await closeFiles(components, manifest)
+  if (recovered.manifest !== undefined) failure = await closeFiles(components, recovered.manifest)
   if (components.mode.leaveTree?.() !== true) release(components)
   if (components.temporary !== undefined) await components.temporary.remove()
   failure ??= writer.failure
@@ -74,40 +72,26 @@ function release({ cacheSize, tree, engine, recovered, environment }: Components
   native.release(environment.executor)
 }
 
-// Nothing was written, so the directory is as the previous `close` has left it.
-async function endVisit({ scheduler, log, crashGuard }: Components): Promise<void> {
-  await scheduler.close()
-  await log.close()
-  await crashGuard.close(true)
-}
-
 // Returns the first error.
 async function closeFiles(components: Components, manifest: Manifest): Promise<unknown> {
-  const { writer, scheduler, idleMaintenance, tree, log, fileGc, recovered } = components
-  const isOwner = await recovered.disk.renewLock(recovered.lock as native.Lock).then(
-    () => true,
-    () => false
-  )
+  const { writer, scheduler, idleMaintenance, log, fileGc, recovered, activation } = components
+  // A visit that has only read leaves the directory as the previous `close` has left it.
+  const isUnchanged = (): boolean => !manifest.hasBegun && !activation.isActive
+  let isOwner = true
   let failure: unknown
-  try {
-    // If the files of the log were removed, its records are lost on disk but still in memory, so they are flushed.
-    const isLogLost = isNotFound(writer.failure?.cause)
-    // Any other flush only makes the next open quicker.
-    if (isOwner && (isLogLost || (writer.failure === undefined && !components.closeDeadline.hasTimedOut))) {
-      if (isLogLost) components.rotate()
-      else freezeBeforeClose(components)
-      if (tree.frozen.length > 0) await scheduler.drainFlushes()
-      if (!isLogLost) await shrinkAtClose(components)
-    }
-  } catch (error) {
-    if (!scheduler.gaveUp) failure = error
+  if (!isUnchanged()) {
+    isOwner = await recovered.disk.renewLock(recovered.lock as native.Lock).then(
+      () => true,
+      () => false
+    )
+    if (isOwner) failure = await flushAtClose(components)
   }
   await scheduler.close()
   await idleMaintenance.close()
   try {
     await log.close()
     // A directory that was removed, or that another process has taken, is left as it is.
-    if (isOwner && writer.failure === undefined) {
+    if (isOwner && writer.failure === undefined && !isUnchanged()) {
       await recordSyncedIndex(components, manifest)
       // This comes last, because it tells the next open that the directory was closed.
       await log.trim(0)
@@ -119,6 +103,24 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
   await fileGc.close()
   await components.crashGuard.close(isOwner)
   return failure
+}
+
+// Returns the error, if there is one.
+async function flushAtClose(components: Components): Promise<unknown> {
+  const { writer, scheduler, tree, closeDeadline } = components
+  try {
+    // If the files of the log were removed, its records are lost on disk but still in memory, so they are flushed.
+    const isLogLost = isNotFound(writer.failure?.cause)
+    // Any other flush only makes the next open quicker.
+    if (!isLogLost && (writer.failure !== undefined || closeDeadline.hasTimedOut)) return undefined
+    if (isLogLost) components.rotate()
+    else freezeBeforeClose(components)
+    if (tree.frozen.length > 0) await scheduler.drainFlushes()
+    if (!isLogLost) await shrinkAtClose(components)
+    return undefined
+  } catch (error) {
+    return scheduler.gaveUp ? undefined : error
+  }
 }
 
 // Records in the manifest up to which index the log is on disk. If a later open finds a shorter log, it is damaged,

@@ -269,7 +269,9 @@ export class Components {
       hasOldSnapshot: () => (this.pins.sequences()[0] ?? Number.POSITIVE_INFINITY) < this.position().sequence,
       collectFiles: () => this.fileGc.collect(),
       onLost: this.#onPoison,
-      onMeasured: () => this.scheduler.noteSpace(),
+      onMeasured: () => {
+        if (this.activation.isActive) this.scheduler.noteSpace()
+      },
       onStop: (isStopped) => {
         void this.log.recycleSegments(!isStopped).catch(() => undefined)
         if (!isStopped) this.scheduler.retryNow()
@@ -603,6 +605,7 @@ export class Components {
   /** Freezes the memtable unless it is empty. */
   rotate(): void {
     if (this.tree.isMemtableEmpty) return
+    this.activation.activate()
     this.tree.rotate(this.position())
     this.scheduler.wake()
   }

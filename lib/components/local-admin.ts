@@ -30,7 +30,8 @@ export class LocalAdmin implements Admin {
   }
 
   async drain(): Promise<void> {
-    const { evictors, writer, scheduler } = this.#components
+    const { evictors, writer, scheduler, activation } = this.#components
+    activation.activate()
     if (evictors !== undefined) {
       await writer.drain()
       await evictors.settled()
@@ -40,13 +41,15 @@ export class LocalAdmin implements Admin {
   }
 
   compact(span: CompactedSpan): Promise<void> {
-    const { shortRun } = this.#components
+    const { shortRun, activation } = this.#components
+    activation.activate()
     shortRun.requestedCompactions++
     return runCompaction(this.#components, span).finally(() => shortRun.requestedCompactions--)
   }
 
   async resume(): Promise<void> {
-    const { health, scheduler, damage } = this.#components
+    const { health, scheduler, damage, activation } = this.#components
+    activation.activate()
     await damage.checkAgain()
     if (health.writeRefusal !== undefined) {
       scheduler.retryNow()

@@ -269,8 +269,7 @@ async function resume(replayed: Replayed, file: ManifestFile, settings: Settings
   if (names.some(leftoversOf(version, file.name))) return undefined
   if (disk.key !== undefined && !(await hasKeyCopies(disk, directory))) return undefined
   const retention = await resumedRetention(replayed, settings.historyBytes, settings.archive !== undefined)
-  const manifest = Manifest.resume(disk, directory, file, version, retention.outlivesProcess)
-  return { manifest, retention, nextNumber }
+  return { manifest: Manifest.resume(disk, directory, file, version), retention, nextNumber }
 }
 
 // Adds the given options to the stored ones, and begins a new lineage in a copy or after a repair. The manifest

@@ -22,7 +22,8 @@ export async function otherStoreAt(
   path: string,
   listing = disk.list(path)
 ): Promise<OtherStore | undefined> {
-  const startOfFile = (name: string): Promise<Buffer> => disk.readRange(join(path, name), 0, startBytes).catch(emptyIfGone)
+  const startOfFile = (name: string): Promise<Buffer> =>
+    disk.readRange(join(path, name), 0, startBytes).catch(emptyIfGone)
   let found: [names: string[], current: Buffer]
   try {
     found = await together([listing, startOfFile(currentName)])

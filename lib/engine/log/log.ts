@@ -112,8 +112,9 @@ export class Log {
   /** Whether `#openLogs` has asked this log to close its files to save descriptors. The next use clears it. */
   #isResting = false
   #closingFiles: Promise<void> = Promise.resolve()
-  /** Undefined once the log has an active segment. */
+  /** Undefined once records may be appended. */
   #beginSession: LogOptions['beginSession']
+  #hasResumed = false
   /** Set until the session is on disk. It never rejects. */
   #sessionSync: Promise<void> | undefined
   #sessionFailure: Error | undefined
@@ -144,8 +145,15 @@ export class Log {
   /** Continues a resumed log in its last segment. It waits for no sync. After an error it may be called again. */
   begin(): void {
     if (this.#beginSession === undefined) return
-    const synced = this.#beginSession()
-    callNative(() => native.resumeWal(this.#options.engine, this.#options.segmentBytes))
+    let synced: Promise<void> | undefined
+    try {
+      // This comes first, because it shows the next open that the directory was not closed.
+      if (!this.#hasResumed) callNative(() => native.resumeWal(this.#options.engine, this.#options.segmentBytes))
+      this.#hasResumed = true
+    } finally {
+      // If the segment was removed, the manifest is still needed to flush its entries.
+      synced = this.#beginSession()
+    }
     this.#beginSession = undefined
     if (synced !== undefined) this.#sessionSync = startTask(this.#awaitSession(synced))
     this.#noteUse()
@@ -461,8 +469,8 @@ export class Log {
         native.appendRecord(this.#options.engine, noop, Math.max(1, term), 0, timeMs, 0, recordKindRoom, 0)
       )
     } catch (error) {
-      if (isFull(error)) this.sealActive()
-      else if (!this.isIntactAfter(error)) this.#options.onPoison(toVarveError(error))
+      if (isFull(error) && this.#beginSession === undefined) this.sealActive()
+      else if (!isFull(error) && !this.isIntactAfter(error)) this.#options.onPoison(toVarveError(error))
       return false
     }
     this.noteAppend(recordKindRoom.length)

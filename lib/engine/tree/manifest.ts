@@ -335,14 +335,10 @@ export class Manifest {
     this.#version = version
   }
 
-  /**
-   * Continues a file that has the version without its last session. `hasReaders`: the archive or the tokens of feeds
-   * will name that session, also after going back to a release that knows only whole lineages.
-   */
-  static resume(disk: Disk, directory: string, file: ManifestFile, version: Version, hasReaders: boolean): Manifest {
+  /** Continues a file that has the version without its last session. */
+  static resume(disk: Disk, directory: string, file: ManifestFile, version: Version): Manifest {
     const manifest = new Manifest({ disk, directory }, file, version)
-    const { lineage } = version
-    manifest.#opening = { add: [], remove: [], ...(hasReaders ? { lineage } : { session: lineage?.sessions.at(-1) }) }
+    manifest.#opening = { add: [], remove: [], session: version.lineage?.sessions.at(-1) }
     return manifest
   }
 

@@ -314,7 +314,8 @@ function withState(version: Version, edit: VersionEdit, levels: Levels): Version
     syncedIndex: edit.syncedIndex ?? version.syncedIndex,
     ...(member === undefined ? {} : { member }),
     options: edit.options === undefined ? version.options : changedOptions(version.options, edit.options),
-    lineage: edit.lineage ?? (edit.session ? version.lineage && plusSession(version.lineage, edit.session) : version.lineage),
+    lineage:
+      edit.lineage ?? (edit.session ? version.lineage && plusSession(version.lineage, edit.session) : version.lineage),
     timeAnchor: edit.timeAnchor ?? version.timeAnchor,
     dataFormat: laterFormat(version.dataFormat, edit.dataFormat)
   }

@@ -108,9 +108,10 @@ export class Owner {
     const position = new PositionFile(recovered.disk, directory, 'write')
     this.#position = position
     const firstStamp = Buffer.from(environment.random(6)).readUIntLE(0, 6)
+    // The stamp changes with the manifest, which gets the owner's session only before the first record.
     const publish = (): void =>
       position.write(
-        firstStamp + tree.viewNumber,
+        firstStamp + tree.viewNumber + Number(recovered.manifest?.hasBegun),
         log.state().index,
         (tree.frozen[0]?.upTo ?? tree.version.flushed).index
       )

@@ -114,7 +114,9 @@ export class LiveRecovery {
       const { cut } = await replay(replayed, directory, segments, evidence, memtable)
       const after = needsLog ? await this.#readManifest() : { name, version }
       isValid = after.name === name && after.version.flushed.index === version.flushed.index
-      return isValid ? { version, tables, memtable, replayed, cut } : undefined
+      // A writer may have begun its session meanwhile, and the log may have records of it.
+      const { lineage } = after.version
+      return isValid ? { version: { ...version, lineage }, tables, memtable, replayed, cut } : undefined
     } finally {
       if (!isValid) for (const handle of [memtable, replayed]) native.release(handle)
     }

@@ -264,8 +264,8 @@ Status WalFile::WriteAt(uint64_t offset, Slice bytes) {
   {
     std::lock_guard<std::mutex> lock(mutex_);
     if (holds_writes_) return AppendHeld(offset, bytes);
-    if (const uint64_t end = offset + bytes.size(); end > reserved_ && end <= reserved_max_) {
-      // The write itself may still fit on the disk.
+    if (const uint64_t end = offset + bytes.size(); end >= reserved_ && end <= reserved_max_) {
+      // A file that ends with its last record looks closed. The write itself may still fit on the disk.
       if (Status status = Reserve(end); status.code() != Code::kNoSpace) VARVE_TRY(status);
     }
   }

@@ -34,6 +34,7 @@ test.each<[string, (db: Database) => Promise<unknown>, boolean[]]>([
       if (attach) await owner.flush()
     }
     await using db = await open(path)
+    await db.drain()
     expect([factsOf(db), starts.mock.calls.length]).toEqual([facts, 2 * passes])
   }
 })

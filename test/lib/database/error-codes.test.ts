@@ -108,7 +108,12 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     return await db.stream('a').group('g').pending()
   },
   async VARVE_HISTORY_GONE() {
-    await using db = await open((await closedDatabase(/^CURRENT$/)).path)
+    const path = scratch()
+    {
+      await using writer = await open(path)
+      await writer.put('a', 'v'.repeat(100_000))
+    }
+    await using db = await open(path)
     return db.changes({ since: 0 })
   },
   async VARVE_MEMBER() {

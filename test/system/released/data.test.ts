@@ -82,6 +82,12 @@ async function check(
   expect(await withDatabase(directory, { ...options, readOnly: true }, linesOf)).toEqual(expected)
   expect(filesOf(directory)).toEqual(before)
 
+  // The first visit may have to restart the directory. The second one only reads, and the third continues its files.
+  expect(await withDatabase(directory, options, linesOf)).toEqual(expected)
+  const visited = filesOf(directory)
+  await withDatabase(directory, options, (db) => db.get('absent'))
+  expect(filesOf(directory)).toEqual(visited)
+
   await withDatabase(directory, options, async (db) => {
     expect(await linesOf(db)).toEqual(expected)
     await checkRest?.(db)

@@ -35,7 +35,7 @@ beforeEach(async () => {
   useMachineTime()
   machine = new Machine(1)
   writes = 0
-  native.memoryCapacity(machine.fs, 3.6e6)
+  native.memoryCapacity(machine.fs, 3.65e6)
   db = await openAt(machine, '/data', { compression: 'none', limits: { diskReserveBytes: 128 << 10 } })
   atEnd(() => machine.run(db.close()).then(() => machine.release()))
   await machine.run(write(keys, (n) => n))

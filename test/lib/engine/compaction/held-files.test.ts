@@ -36,7 +36,8 @@ async function full(valueBytes = 1000, more: OpenOptions = {}) {
   await machine.run(first.compact())
   await machine.run(first.close())
   const db = await open()
-  await machine.run(db.del('none'))
+  // The log reserves its space with the first record that leaves its last block.
+  await machine.run(db.del('n'.repeat(4096)))
   const freeBytes = (): number => native.diskSpaceNow(machine.fs, '/').freeBytes
   let capacity = ample
   const grow = (bytes: number): void => {
