@@ -37,6 +37,7 @@ import { isUnset, unsetKey } from '../options/unset-keys.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
 import { ofDatabase } from './parameters.ts'
+import { noteClose } from './pending-closes.ts'
 import { Space } from './space.ts'
 import type { SpaceOptions } from './space-options.ts'
 import { Transaction } from './transaction.ts'
@@ -506,6 +507,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     if (refusal !== undefined) return Promise.reject(refusal)
     const timeoutMs = closeTimeoutOf(options)
     if (timeoutMs !== undefined) this.components.closeDeadline.limit(timeoutMs)
+    const { closed, directory, environment } = this.components
+    if (closed === undefined && environment.outlastsProcess) noteClose(directory, closeComponents(this.components))
     return closeComponents(this.components)
   }
 

@@ -30,6 +30,7 @@ import { sharedName } from '../sharing/rpc/messages.ts'
 import { openAttachedThread } from '../sharing/threads/attached-thread.ts'
 import { ThreadOwner } from '../sharing/threads/owner.ts'
 import { Database } from './database.ts'
+import { afterCloses } from './pending-closes.ts'
 import { directoryForDatabase } from './temporary-directory.ts'
 
 const openLogs = new OpenLogs()
@@ -67,7 +68,8 @@ export function open<Key, Value>(
   options: Omit<TemporaryOptions, 'keyEncoding' | 'valueEncoding'> & EncodingsFor<Key, Value>
 ): Promise<Database<Key, Value>>
 /**
- * Opens the database in a directory, and creates the directory and the database if they are missing.
+ * Opens the database in a directory, and creates the directory and the database if they are missing. It first
+ * waits for a `close` of that directory that has begun in this process.
  *
  * @throws VarveError: VARVE_LOCKED, VARVE_NOT_FOUND, VARVE_EXISTS, VARVE_CORRUPTION, VARVE_UNSUPPORTED,
  * VARVE_INVALID_ARGUMENT, VARVE_MEMBER, VARVE_OTHER_STORE, VARVE_ENCRYPTION_KEY, VARVE_IO_ERROR
@@ -103,6 +105,10 @@ export async function open(
   checkPath('open', path)
   if (Object.hasOwn(options ?? {}, 'temporary')) return open(path, withoutTemporary(options))
   warnOfSlowCipher(options)
+  return afterCloses(path, options, openDirectory)
+}
+
+async function openDirectory(path: string, options: OpenOptions | undefined): Promise<Database<unknown, unknown>> {
   if (options?.shared === true) return withTimeChecked(await openShared(path, options, false))
   const components = await openMaintained(path, options, realEnvironment)
   if (components.recovered.manifest !== undefined) await closingOnError(components, share)

@@ -28,12 +28,32 @@ test.each(programs)('%s', (_, text) => checkProgram(text, 'bullmq'))
 const ofBullMq = programs.filter(([, text]) => text.includes("from 'bullmq'"))
 test.each(ofBullMq)('%s with BullMQ 5', { tags: 'long' }, (_, text) => checkProgram(text, 'bullmq5'))
 
+test('the cache of open databases serves concurrent requests, and recovers from a failed open', () => {
+  const [, recipe = ''] = programs.find(([, text]) => text.includes("from 'lru-cache'")) ?? []
+  const requests = `
+    const visit = (id) => withTenant(id, async (db) => {
+      await db.increment('n')
+      await new Promise(setImmediate)
+      return db.get('n')
+    })
+    await Promise.all([1, 2, 3, 4, 5, 6].map(async (step) => {
+      for (let i = 0; i < 35; i++) await visit((i * step) % 7)
+    }))
+    console.log(String(await Promise.all([0, 1, 2, 3, 4, 5, 6].map(visit)))) // 31,31,31,31,31,31,31
+    const other = await open('./tenants/8')
+    console.log(await visit(8).catch(({ code }) => code)) // VARVE_LOCKED
+    other.close()
+    console.log(await visit(8), String([busy.size, idle.size])) // 1 0,2
+    idle.clear()`
+  return checkProgram(recipe.replace('max: 100', 'max: 2') + requests, 'bullmq')
+})
+
 async function checkProgram(text: string, bullmq: string): Promise<void> {
   using directory = temporaryDirectory()
   const cwd = directory.path
   mkdirSync(join(cwd, 'node_modules'))
   symlinkSync(root, join(cwd, 'node_modules', 'varve'), 'junction')
-  for (const peer of ['@upstash', 'bullmq', 'ioredis', 'keyv', 'unstorage']) {
+  for (const peer of ['@upstash', 'bullmq', 'ioredis', 'keyv', 'lru-cache', 'unstorage']) {
     symlinkSync(
       join(root, 'node_modules', peer === 'bullmq' ? bullmq : peer),
       join(cwd, 'node_modules', peer),

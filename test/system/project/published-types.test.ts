@@ -57,7 +57,7 @@ function compile(directory: string, compiler: string, options: string, files: re
 
 function compileAll(name: string, compiler: string, options: string): string {
   const directory = project(name)
-  for (const library of ['ioredis', 'bullmq', '@upstash'])
+  for (const library of ['ioredis', 'bullmq', 'lru-cache', '@upstash'])
     symlinkSync(join(modules, library), join(directory, 'node_modules', library), 'junction')
   const programs = documented()
   expect(programs.size).toBeGreaterThan(15)
