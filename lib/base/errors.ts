@@ -194,7 +194,7 @@ export const isKeyError = (error: unknown): error is VarveError =>
 export const asRewritten = (error: unknown, directory: string): unknown =>
   isKeyError(error) ? keyError(directory, 'was rewritten while it was open. Close it, and open it again.') : error
 
-/** The end of the message of VARVE_LOCKED. The command line leaves it out. @internal */
+/** The end of the message of VARVE_LOCKED for an `open` without `shared`. The command line leaves it out. @internal */
 export const lockAdvice =
   ' Processes can share a database if all open it with the option shared, and threads with attach. The option lockTimeoutMs waits for a process that is closing.'
 

@@ -103,7 +103,7 @@ export async function recover(
   const disk = await enter(new Disk(environment.fs, environment.executor), directory, settings)
   const held: Held = new Set<native.Handle>([disk.stored.fs, disk.fs])
   try {
-    const lock = await lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs)
+    const lock = await lockDirectory(disk, directory, !settings.readOnly, settings)
     held.add(lock)
     if (role === 'standalone') await consultArchive(disk, directory, settings, environment)
     const engine = createEngine(disk, settings)

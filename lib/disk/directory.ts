@@ -38,35 +38,68 @@ export const incompleteRestore = (directory: string): VarveError =>
   )
 
 const lockPauseMs = 10
+const sharedMark = ' (shared)'
+
+/** The options of an `open` that concern the lock. */
+interface Opening {
+  readonly lockTimeoutMs: number
+  readonly shared: boolean
+}
 
 /**
- * Locks an existing directory, and waits up to `timeoutMs` for that. The error VARVE_LOCKED names the process that holds
- * it. Locks that are not exclusive are shared among readers.
+ * Locks an existing directory. An `open` waits until one holder has had the lock for its `lockTimeoutMs`. The error
+ * VARVE_LOCKED names that process. Locks that are not exclusive are shared among readers.
  */
 export async function lockDirectory(
   disk: Disk,
   directory: string,
   exclusive: boolean,
-  timeoutMs = 0
+  opening?: Opening
 ): Promise<native.Lock> {
   if (exclusive) checkPermission('write', directory)
-  const owner = `process ${process.pid} on ${hostname()}`
-  const endMs = timers.monotonicMs() + timeoutMs
-  for (;;) {
-    const isLast = timers.monotonicMs() >= endMs
+  const owner = `process ${process.pid} on ${hostname()}${opening?.shared ? sharedMark : ''}`
+  const timeoutMs = opening?.lockTimeoutMs ?? 0
+  for (let holder: { stamp: string; endMs: number } | undefined; ;) {
+    const triedMs = timers.monotonicMs()
     try {
       return await disk.lock(join(directory, lockName), exclusive, owner)
     } catch (error) {
       if (!(error instanceof VarveError) || error.code !== 'VARVE_LOCKED') throw error
-      if (isLast) throw locked(directory, error)
+      if (timeoutMs === 0) throw locked(directory, error, opening)
+      const stamp = await lockStamp(disk, directory)
+      if (stamp !== holder?.stamp) holder = { stamp, endMs: triedMs + timeoutMs }
+      if (triedMs >= holder.endMs) throw locked(directory, error, opening)
     }
     await sleep(keepAliveTimers, Math.min(lockPauseMs, timeoutMs))
   }
 }
 
-function locked(directory: string, cause: VarveError): VarveError {
+/** A text that changes when a writer takes or releases the lock. */
+export async function lockStamp(disk: Disk, directory: string): Promise<string> {
+  const stat = await disk.statIfThere(join(directory, lockName))
+  return `${stat?.modifiedMs} ${stat?.size}`
+}
+
+/** The process that LOCK names, if it has given the option `shared`. After a kill, the name stays in the file. */
+export async function sharingHolder(
+  disk: Disk,
+  directory: string
+): Promise<{ pid: number; isLocal: boolean } | undefined> {
+  const text = await disk.stored.readFile(join(directory, lockName), 4096).then(String, () => '')
+  const [, pid, host] = (text.endsWith(sharedMark) && /^process (\d+) on (.*) /.exec(text)) || []
+  return pid === undefined ? undefined : { pid: Number(pid), isLocal: host === hostname() }
+}
+
+// If both processes give `shared`, the holder has no socket yet, or has removed it.
+function locked(directory: string, cause: VarveError, opening: Opening | undefined): VarveError {
   const holder = String((cause.cause as Error | undefined)?.message ?? 'another process')
-  const text = `${directory} is open already, by ${holder}. Close it there first.${lockAdvice}`
+  if (opening?.shared && holder.endsWith(sharedMark)) {
+    const text = `${directory} is locked by ${holder}, which does not answer: it is stopped, hangs, or is still opening or closing the database. Let it continue, or end it.`
+    return new VarveError('VARVE_OWNER_TIMEOUT', text, { cause, file: directory })
+  }
+  const detail = opening?.shared ? ', which has not opened it as shared' : ''
+  const advice = opening?.shared === false ? lockAdvice : ''
+  const text = `${directory} is open already, by ${holder}${detail}. Close it there first.${advice}`
   return new VarveError('VARVE_LOCKED', text, { cause, file: directory })
 }
 

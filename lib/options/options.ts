@@ -174,11 +174,11 @@ export interface OpenOptions<
    * directory, and another one takes over when it ends. It excludes `readOnly` and `attach`. Default false.
    */
   readonly shared?: boolean
-  /** With `shared`: how long calls wait in milliseconds for an owner that does not answer. Default 10 000. */
+  /** With `shared`: how long calls wait in milliseconds for an owner that neither answers nor makes progress. Default 10 000. */
   readonly ownerTimeoutMs?: number
   /**
    * How long `open` waits in milliseconds while the directory is open elsewhere, for example in a process that is still
-   * closing. Then it rejects with VARVE_LOCKED. Default 0.
+   * closing. The time starts again with each new holder. Then it rejects with VARVE_LOCKED. Default 0.
    */
   readonly lockTimeoutMs?: number
   /** Creates the directory and the database if they are missing. Default true. */

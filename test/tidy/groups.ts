@@ -92,7 +92,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ),
   'lib/sharing/processes':
     lib(`base disk options engine/log engine/tree engine/read engine/write indexes backup/copies components
-    sharing/rpc`),
+    sharing/rpc sharing/readers`),
   'lib/database':
     lib(`base bytes disk options collections/structures engine/log engine/tree engine/compaction engine/read
     engine/write engine/load indexes changes collections/waits collections/calls eviction backup/copies components

@@ -167,10 +167,9 @@ const waitMsMax = 30_000
 // A thread that is opening or closing the database has the lock, but accepts no other thread. So this function waits
 // for it, and for another process only as long as `lockTimeoutMs` says.
 async function ownOrAttach(path: string, options: OpenOptions): Promise<Opened> {
-  const startMs = timers.monotonicMs()
   const { lockTimeoutMs } = settingsOf(options)
   const mayAttach = !options.readOnly && !options.errorIfExists
-  for (;;) {
+  for (let held: { holder: number; sinceMs: number } | undefined; ;) {
     const locked = await open(path, mayAttach ? { ...options, lockTimeoutMs: 0 } : options).catch((error: unknown) => {
       if (hasCode(error, 'VARVE_LOCKED') && mayAttach) return error
       throw error
@@ -182,7 +181,9 @@ async function ownOrAttach(path: string, options: OpenOptions): Promise<Opened> 
       if (!hasCode(error, 'VARVE_NOT_FOUND') && !hasCode(error, 'VARVE_CLOSED')) throw error
     }
     const holder = Number(/, by process (\d+) /.exec(locked.message)?.[1] ?? process.pid)
-    if (timers.monotonicMs() - startMs >= Math.max(lockTimeoutMs, holder === process.pid ? waitMsMax : 0)) throw locked
+    if (holder !== held?.holder) held = { holder, sinceMs: timers.monotonicMs() }
+    const limitMs = Math.max(lockTimeoutMs, holder === process.pid ? waitMsMax : 0)
+    if (timers.monotonicMs() - held.sinceMs >= limitMs) throw locked
     await sleep(keepAliveTimers, pauseMs)
   }
 }

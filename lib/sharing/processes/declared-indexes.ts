@@ -15,14 +15,15 @@ import type { FieldDeclaration } from '../../indexes/model/declaration.ts'
 import type { Definition } from '../../indexes/model/definition.ts'
 import { type IndexRecord, isBuiltFor } from '../../indexes/model/records.ts'
 import type { IndexClaim, IndexName, SentIndex, Task } from './messages.ts'
+import type { Outbox } from './outbox.ts'
 
 /** What this file needs of SharingProcess. */
 interface DeclaringProcess {
   readonly isOwner: boolean
   /** The opens of the directory in this thread, the oldest first. This one is among them (thread-opens.ts). */
   readonly opens: readonly DeclaredIndexes[]
-  readonly outbox: { readonly isNeeded: boolean }
-  ask(task: Task): Promise<unknown>
+  readonly outbox: Pick<Outbox, 'isNeeded' | 'awaitUnlessBlocked'>
+  ask(task: Task, keepsAlive?: boolean): Promise<unknown>
   announceFunctions(functions: SentIndex[], claims: IndexClaim[]): void
 }
 
@@ -62,6 +63,8 @@ export class DeclaredIndexes implements Declarations {
   readonly #withOtherKeys = new WeakSet<LiveIndex>()
   /** The declarations that are not confirmed. Each new owner learns that from the claims. */
   readonly #tentative = new WeakSet<LiveIndex>()
+  /** The declarations whose reads can go on without the owner's answer, so that their tasks keep no process alive. */
+  readonly #readable = new WeakSet<LiveIndex>()
 
   constructor(context: IndexContext, process: DeclaringProcess) {
     this.#context = context
@@ -158,10 +161,12 @@ export class DeclaredIndexes implements Declarations {
     live.onReady = () => this.#confirm(live)
     this.#live.set(key, live)
     if (fields === undefined) this.#announce()
-    if (fields !== undefined && stored !== undefined && this.#isComplete(stored) && !this.#lastTasks.has(key)) {
+    const isBuilt = stored !== undefined && this.#isComplete(stored) && !this.#lastTasks.has(key)
+    if (isBuilt && fields !== undefined) {
       live.resume()
       if (isDeclared) this.#claimStored(live)
-    } else this.#awaitOwner(live, isDeclared ? this.#send(live) : undefined)
+    } else if (isBuilt && !this.isOwner) this.#awaitOwnerUnlessBlocked(live)
+    else this.#awaitOwner(live, isDeclared ? this.#send(live) : undefined)
     return live
   }
 
@@ -220,7 +225,7 @@ export class DeclaredIndexes implements Declarations {
     const key = indexKey({ space: claim.space.name, name: claim.name })
     this.#lastTasks.set(key, claim)
     try {
-      await this.#process.ask(task)
+      await this.#process.ask(task, claim.live === undefined || !this.#readable.has(claim.live))
     } finally {
       this.#claims.set(key, claim)
       if (this.#lastTasks.get(key) === claim) this.#lastTasks.delete(key)
@@ -237,11 +242,39 @@ export class DeclaredIndexes implements Declarations {
   }
 
   #awaitOwner(live: LiveIndex, declared?: Promise<void>): void {
-    const build = (): Promise<void> => this.#build(live)
+    this.#readable.delete(live)
+    this.#await(
+      live,
+      Promise.resolve(declared).then(() => this.#build(live))
+    )
+  }
+
+  // The owner has to learn of the function before the next write of this process. But the stored index can be read.
+  #awaitOwnerUnlessBlocked(live: LiveIndex): void {
+    this.#readable.add(live)
+    const built = this.#send(live).then(() => this.#build(live))
+    const goOn = (isAnswered: boolean): Promise<void> | undefined => {
+      if (!isAnswered && this.#adoptStored(live)) return undefined
+      this.#readable.delete(live)
+      return isAnswered ? built : this.#build(live)
+    }
+    this.#await(live, this.#process.outbox.awaitUnlessBlocked(built).then(goOn))
+  }
+
+  #adoptStored(live: LiveIndex): boolean {
+    this.#context.checkOpen()
+    const record = this.#recordFor(live)
+    if (record === undefined || !this.#isComplete(record) || live.failure !== undefined) return false
+    live.adopt(record)
+    live.isComplete = agreesWithIndex(live, live.isOrphanFree)
+    return live.isComplete
+  }
+
+  #await(live: LiveIndex, built: Promise<void>): void {
     const mayRecover = (error: unknown): boolean =>
       isIoError(error) ||
       (live.isDeclared && (this.#withOtherKeys.has(live) || transientCodes.includes((error as VarveError).code)))
-    live.awaitOwner(Promise.resolve(declared).then(build), { mayRecover, again: build })
+    live.awaitOwner(built, { mayRecover, again: () => this.#build(live) })
   }
 
   async #build(live: LiveIndex): Promise<void> {
@@ -268,7 +301,7 @@ export class DeclaredIndexes implements Declarations {
   async #askToBuild(live: LiveIndex): Promise<void> {
     const wasTentative = this.#tentative.has(live)
     try {
-      await this.#process.ask({ type: 'build', index: sentIndex(live) })
+      await this.#process.ask({ type: 'build', index: sentIndex(live) }, !this.#readable.has(live))
     } catch (error) {
       // The refusal is out of date if the declaration has been confirmed meanwhile.
       if (!wasTentative || this.#tentative.has(live)) throw error

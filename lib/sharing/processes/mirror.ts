@@ -9,12 +9,14 @@
 //    the manifest again, and reports the error only if it recurs while the manifest stays the same.
 // 4. The owner does not know the snapshots and iterators of the mirror. They keep the view in which they began.
 // 5. Several opens may read one mirror (mirrors.ts). Any of them moves it for all.
+// 6. No write resolves without a change of POSITION. So while that file may be outdated, the end of the log stands in
+//    for it until it changes.
 
 import native from '#native'
 import { noBytes, noop } from '../../base/empty.ts'
 import { asRewritten, VarveError } from '../../base/errors.ts'
 import type { Pausing } from '../../base/source.ts'
-import { currentName, join, parseName, walName } from '../../disk/files.ts'
+import { currentName, join, parseName, positionName, walName } from '../../disk/files.ts'
 import { callNative, type Disk } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import type { Time } from '../../engine/log/time.ts'
@@ -48,6 +50,8 @@ export interface MirrorUser {
   reportReads(report: ReadReport): void
 }
 
+type Position = Pick<PositionFile, 'stamp' | 'index' | 'frozenIndex'>
+
 // The bits of `native.applyTail`.
 const newSystem = 1
 const ended = 2
@@ -55,6 +59,8 @@ const beforeLong = 4
 
 const stepBytes = 64 << 10
 const sameErrorsMax = 3
+/** No owner writes this stamp. */
+const standInStamp = -2
 
 export class Mirror {
   readonly #users = new Set<MirrorUser>()
@@ -66,6 +72,8 @@ export class Mirror {
   /** The index and the time of the last applied entry. */
   readonly #applied = new Float64Array(2)
   #position: PositionFile | undefined
+  /** It applies while POSITION has these bytes. */
+  #standIn: (Position & { readonly bytes: Buffer }) | undefined
   #tail: native.Tail | undefined
   #isBeforeLong = false
   /** The stamp for which the manifest was read. */
@@ -154,7 +162,16 @@ export class Mirror {
     return this.#preparing
   }
 
-  #readPosition(): PositionFile {
+  /** Follows the log to this index, as long as POSITION has the bytes that it had before that index was found. */
+  standIn(index: number, bytes: Buffer): void {
+    this.#stamp = undefined
+    this.#standIn = { stamp: standInStamp, index, frozenIndex: 0, bytes }
+  }
+
+  #readPosition(): Position {
+    if (this.#standIn?.bytes.equals(this.#disk.stored.readFileNow(join(this.#context.directory, positionName))))
+      return this.#standIn
+    this.#standIn = undefined
     this.#position ??= new PositionFile(this.#disk, this.#context.directory, 'read')
     this.#position.read()
     return this.#position
@@ -162,7 +179,7 @@ export class Mirror {
 
   *#follow(): Pausing<void> {
     for (let errors = 0, failed = ''; ; this.#readPosition()) {
-      const { stamp, index, frozenIndex } = this.#position ?? this.#readPosition()
+      const { stamp, index, frozenIndex } = this.#standIn ?? this.#position ?? this.#readPosition()
       try {
         if (stamp !== this.#stamp) yield* this.#followManifest()
         this.#stamp = stamp
@@ -305,7 +322,7 @@ export class Mirror {
   /** A new owner may have created POSITION anew, so the next read opens it again. */
   closePosition(): void {
     this.#position?.close()
-    this.#position = undefined
+    this.#position = this.#standIn = undefined
   }
 
   #close(): void {

@@ -8,13 +8,15 @@
 // The connection to a silent owner stays open. So if it continues, it runs the old requests before any later one.
 // The questions of feeds and indexes stay as long as an owner is only paused, and time out if no process can take over.
 //
+// While the owner changes, a timeout counts only the time since the last progress (lock-watch.ts).
+//
 // An idle outbox rests, and sends no pings. The owner may stop meanwhile, so afterwards it is *unconfirmed*: messages are
 // held until it has answered a ping.
 
-import type { Cancel } from '../../base/clock.ts'
-import { noBytes } from '../../base/empty.ts'
+import { type Cancel, sleep, timerMsMax, WakeSignal } from '../../base/clock.ts'
+import { noBytes, noop } from '../../base/empty.ts'
 import type { VarveError } from '../../base/errors.ts'
-import { timers } from '../../base/timers.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import type { Carrier } from '../rpc/link.ts'
 import {
@@ -37,6 +39,8 @@ export interface OutboxOptions {
   readonly onNews: (news: News) => void
   /** There is no connection. `defers`: the last owner has chosen another process. */
   readonly onVacant: (defers: boolean) => void
+  /** Is called repeatedly while calls wait for the next owner. */
+  readonly onWaiting: () => void
   /** Why no owner was found. */
   readonly obstacle: () => VarveError | undefined
 }
@@ -56,6 +60,9 @@ interface Wait {
   /** After this time, the owner does not begin to serve it. */
   endMs: number
 }
+
+/** How long a read waits for an owner that says nothing. It has several steps, so that a pause of this process counts once. */
+export const patience = { steps: 10, stepMs: 10 } as const
 
 const tickMsMax = 500
 const restAfterMs = 5_000
@@ -112,7 +119,11 @@ export class Outbox implements Carrier {
   #lastTickMs = 0
   #defers = false
   #hasWritten = false
-  #onClosed: (() => void) | undefined
+  /** The number of messages from all owners. */
+  #received = 0
+  #hasConnected = false
+  /** It is set while `finish` waits. */
+  #finishing: { ticks: number; readonly end: () => void } | undefined
 
   constructor(options: OutboxOptions) {
     this.#options = options
@@ -154,6 +165,7 @@ export class Outbox implements Carrier {
   connect(wire: Wire, hello: NoticeToOwner, isOwner: boolean): void {
     this.#wire = wire
     this.#isOwner = isOwner
+    this.#hasConnected = true
     this.#silentTicks = 0
     this.#defers = this.#hasWritten = this.hasBacklog = false
     wire.keepAlive(this.isNeeded)
@@ -164,6 +176,45 @@ export class Outbox implements Carrier {
     this.notify(hello)
     this.#open()
     this.#setAlarm()
+  }
+
+  /** Lets calls time out although no owner has ever answered. */
+  beginWithoutOwner(): void {
+    this.#setAlarm()
+  }
+
+  /** The lock has changed hands, or its holder has written files. */
+  noteProgress(): void {
+    if (!this.#isChanging) return
+    this.#silentTicks = 0
+    for (const one of this.#unanswered.values()) if (one.ticks !== undefined) one.ticks = 0
+    if (this.#finishing !== undefined) this.#finishing.ticks = 0
+  }
+
+  get #isChanging(): boolean {
+    return this.#state === 'vacant' || this.#state === 'leaving'
+  }
+
+  /**
+   * Resolves to true when `answer` has settled, or to false as soon as the owner seems to be blocked. It keeps the process
+   * alive meanwhile, so the questions behind `answer` need not.
+   */
+  async awaitUnlessBlocked(answer: Promise<unknown>): Promise<boolean> {
+    const settled = new WakeSignal()
+    let isSettled = false
+    const onSettled = (): void => {
+      isSettled = true
+      settled.wake()
+    }
+    answer.then(onSettled, onSettled)
+    for (let steps = 0; this.#hasConnected && !this.isOwnerPaused && steps < patience.steps;) {
+      const received = this.#received
+      await sleep(keepAliveTimers, patience.stepMs, settled)
+      if (isSettled) return true
+      steps = received !== this.#received || this.#isChanging || this.#isOwner ? 0 : steps + 1
+      if (steps === 1) this.notify({ notice: 'ping' })
+    }
+    return false
   }
 
   post(message: Unanswered['message'], bytes: Uint8Array, outlastsPause?: () => boolean): void {
@@ -224,6 +275,7 @@ export class Outbox implements Carrier {
   }
 
   #receive(message: FromOwner, bytes: Buffer): void {
+    this.#received++
     if (this.#state !== 'leaving') this.#silentTicks = 0
     if (this.#state === 'silent' || this.#state === 'unconfirmed') this.#open()
     if ('id' in message) this.#confirmWaits(message)
@@ -291,7 +343,7 @@ export class Outbox implements Carrier {
       if (unanswered.ticks === undefined && 'id' in unanswered.message) this.#fail(unanswered, unknown)
       else unanswered.ticks ??= 0
     }
-    this.#onClosed?.()
+    this.#finishing?.end()
     this.#options.onVacant(this.#defers)
   }
 
@@ -304,6 +356,8 @@ export class Outbox implements Carrier {
     else if (this.#beginRest()) return
     this.#setAlarm()
     this.#silentTicks++
+    if (this.#isChanging && (this.#unanswered.size > 0 || this.#finishing !== undefined)) this.#options.onWaiting()
+    if (this.#finishing !== undefined && ++this.#finishing.ticks > this.#ticksMax) this.#finishing.end()
     if (this.#state !== 'open') this.#expireUnsent()
     else if (this.#silentTicks === 1) this.notify({ notice: 'ping' })
     if (this.isOpen && this.#silentTicks > this.#ticksMax) this.#state = 'silent'
@@ -314,7 +368,7 @@ export class Outbox implements Carrier {
 
   #beginRest(): boolean {
     const { timeoutMs } = this.#options
-    this.#quietMs = this.mayRest ? this.#quietMs + timeoutMs / this.#ticksMax : 0
+    this.#quietMs = this.mayRest && this.#finishing === undefined ? this.#quietMs + timeoutMs / this.#ticksMax : 0
     if (this.#quietMs < restAfterMs || this.#state !== 'open' || this.#silentTicks > 0) return false
     for (const { message } of this.#unanswered.values()) if (!waitsForWrite(message)) return false
     let endMs = Number.POSITIVE_INFINITY
@@ -371,9 +425,10 @@ export class Outbox implements Carrier {
   async finish(): Promise<void> {
     if (!this.#hasWritten || this.isVacant || this.#state === 'silent') return
     this.notify({ notice: 'closing' })
-    const cancelTimer = timers.after(this.#options.timeoutMs, () => this.#onClosed?.(), true)
-    await new Promise<void>((resolve) => (this.#onClosed = resolve))
-    cancelTimer()
+    this.wake()
+    const cancelKeepAlive = timers.after(timerMsMax, noop, true)
+    await new Promise<void>((end) => (this.#finishing = { ticks: 0, end }))
+    cancelKeepAlive()
   }
 
   close(): void {

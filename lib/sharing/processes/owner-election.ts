@@ -1,24 +1,29 @@
 // OwnerElection: connects a process to the owner of a shared database, or makes it the owner. Only the lock of the
 // directory decides that, so there is never a second writer.
+//
+// Reading needs no owner. So if the process with the lock does not answer, `open` goes on without it, and connects later.
 
-import { sleep } from '../../base/clock.ts'
+import { sleep, WakeSignal } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { type EventName, published, warnIfUnheard } from '../../base/events.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
 import type { Components } from '../../components/components.ts'
-import { join, restoringName } from '../../disk/files.ts'
+import { sharingHolder } from '../../disk/directory.ts'
+import { currentName, positionName, restoringName } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import type { OpenOptions } from '../../options/options.ts'
 import { sentError } from '../rpc/messages.ts'
+import type { Channel } from './channel.ts'
 import type { DeclaredIndexes } from './declared-indexes.ts'
 import { type Activity, ExitWatch } from './exit-watch.ts'
+import { LockWatch } from './lock-watch.ts'
 import { ranks } from './messages.ts'
-import type { Outbox } from './outbox.ts'
+import { type Outbox, patience } from './outbox.ts'
 import { Owner } from './owner.ts'
-import { connect } from './socket.ts'
+import { checkAccount, connect } from './socket.ts'
 import type { Opens } from './thread-opens.ts'
 import { localWires, type Wire } from './wire.ts'
 
@@ -35,14 +40,24 @@ interface Candidate {
   readonly declarations: DeclaredIndexes
   readonly outbox: Outbox
   noteOwner(wire: Wire, isOwner: boolean): void
+  /** Resolves to whether the files can be read beside this process. If it listens, POSITION is up to date. */
+  readBeside(holderPid: number, isListening: boolean): Promise<boolean>
+}
+
+/** A connection that the owner has not answered yet. It lasts through a pause of the owner. */
+interface Attempt {
+  readonly result: Promise<Channel | 'absent' | 'silent'>
+  isOver: boolean
+  /** Whether an owner has the socket, although it may be blocked. */
+  hasListener: boolean
 }
 
 const pausesMs = { locked: 10, failed: 250, idle: 1_000 } as const
 /** For how long a process leaves the lock to those that have the functions of the indexes. */
 const deferMs = 250
 const guestDeferMs = 1_000
-/** Closing waits for a connection that has begun. */
-const connectMsMax = 2_000
+/** How long `open` waits for a process that opens or closes the database. Reading beside it costs a second replay. */
+const changeMsMax = 1_000
 
 const isTaken = ({ code }: VarveError): boolean => code === 'VARVE_LOCKED' || code === 'VARVE_OWNER_TIMEOUT'
 
@@ -60,8 +75,15 @@ export class OwnerElection {
     () => this.#activity(),
     () => this.#handOver()
   )
+  readonly #lockWatch: LockWatch
+  readonly #closing = new AbortController()
+  readonly #attemptEnded = new WakeSignal()
+  #attempt: Attempt | undefined
   #owner: Owner | undefined
+  /** When the search began that has not found an owner yet. */
+  #vacantMs: number | undefined
   #searching: Promise<void> | undefined
+  #isStarted = false
   #isUnable = false
   #isExiting = false
   #isClosed = false
@@ -70,6 +92,9 @@ export class OwnerElection {
     this.#components = components
     this.#process = process
     this.#candidacy = candidacy
+    const { recovered, directory, settings } = components
+    const timeoutMs = Math.min(settings.ownerTimeoutMs, settings.lockTimeoutMs || settings.ownerTimeoutMs)
+    this.#lockWatch = new LockWatch(recovered.disk, directory, timeoutMs)
   }
 
   /** The ordinary database, while this process owns it. */
@@ -88,25 +113,73 @@ export class OwnerElection {
     this.#exitWatch.checkSoon()
   }
 
-  /** Finds the first owner. */
+  /** Finds the first owner, or a process beside which the files can be read. */
   async start(): Promise<void> {
-    const { directory, settings, recovered } = this.#components
+    await this.#findFirst()
+    this.#isStarted = true
+    if (this.#attempt?.isOver) this.search(false)
+    else if (this.#process.outbox.isVacant) this.#alarm.set(pausesMs.idle)
+  }
+
+  async #findFirst(): Promise<void> {
+    const { settings } = this.#components
     const limitMs = settings.lockTimeoutMs || settings.ownerTimeoutMs
     const ownFromMs = this.#ownFromMs(false)
-    for (let endMs = timers.monotonicMs() + limitMs; ; await sleep(keepAliveTimers, pausesMs.locked)) {
+    const startMs = timers.monotonicMs()
+    this.#vacantMs = startMs
+    for (let readFromMs = startMs + changeMsMax; ; await sleep(keepAliveTimers, pausesMs.locked)) {
       try {
-        const isConnected = await this.#connect()
-        if (isConnected && settings.errorIfExists)
-          throw new VarveError('VARVE_EXISTS', `There is a database in ${directory} already.`, { file: directory })
-        if (isConnected) return
+        if (await this.#connect()) return this.#checkMayExist()
         if (timers.monotonicMs() >= ownFromMs) return await this.#own({})
       } catch (error) {
         if (!isTaken(error as VarveError)) throw error
-        // The process with the lock is restoring the archive.
-        if (await recovered.disk.statIfThere(join(directory, restoringName))) endMs = timers.monotonicMs() + limitMs
-        if (timers.monotonicMs() >= endMs) throw error
+        this.obstacle = error as VarveError
+        const isLate = (await this.#stalledMs()) >= limitMs
+        if (isLate || this.#isListening || timers.monotonicMs() >= readFromMs) {
+          if (this.obstacle.code === 'VARVE_OWNER_TIMEOUT' && (await this.#readBeside())) return
+          readFromMs = timers.monotonicMs() + changeMsMax
+        }
+        if (isLate) throw error
       }
     }
+  }
+
+  #checkMayExist(): void {
+    const { directory, settings } = this.#components
+    if (settings.errorIfExists)
+      throw new VarveError('VARVE_EXISTS', `There is a database in ${directory} already.`, { file: directory })
+  }
+
+  get #isListening(): boolean {
+    return this.#attempt?.hasListener === true && !this.#attempt.isOver
+  }
+
+  async #readBeside(): Promise<boolean> {
+    const { directory, recovered } = this.#components
+    const [holder, names] = await Promise.all([
+      sharingHolder(recovered.disk, directory),
+      recovered.disk.list(directory)
+    ])
+    const isListening = this.#isListening
+    // Another machine would not see each change of the files.
+    if (holder === undefined || !(isListening || holder.isLocal)) return false
+    if (!names.includes(currentName) || !names.includes(positionName) || names.includes(restoringName)) return false
+    this.#checkMayExist()
+    await checkAccount(directory)
+    return this.#process.readBeside(holder.pid, isListening)
+  }
+
+  /** Restarts the timeouts if the holders of the lock make progress. */
+  async checkProgress(): Promise<void> {
+    // The failing attempts of this process change the lock, too.
+    if (!this.#isUnable && (await this.#lockWatch.check())) this.#process.outbox.noteProgress()
+  }
+
+  /** For how long there has been neither an owner nor progress. */
+  async #stalledMs(): Promise<number> {
+    const nowMs = timers.monotonicMs()
+    await this.checkProgress()
+    return nowMs - Math.max(this.#vacantMs ?? nowMs, this.#lockWatch.progressMs)
   }
 
   /** Finds the next owner, unless that is under way. */
@@ -119,22 +192,28 @@ export class OwnerElection {
 
   #begin(defers: boolean, limitMs: number): void {
     const { outbox } = this.#process
-    if (this.#isClosed || !outbox.isVacant) return
+    if (this.#isClosed || !outbox.isVacant || this.#mayRest) return
     this.#isExiting = false
     this.#searching ??= this.#search(defers, limitMs).then(() => {
       this.#searching = undefined
-      if (outbox.isNeeded) this.search(false)
+      if (outbox.isNeeded || this.#attempt?.isOver) this.search(false)
       else this.#alarm.set(pausesMs.idle)
     })
   }
 
+  /** The end of an attempt begins a search, so only a call that waits needs one meanwhile. */
+  get #mayRest(): boolean {
+    return this.#attempt?.isOver === false && !this.#process.outbox.isNeeded
+  }
+
   // It keeps the process alive, so it ends after `limitMs` unless a call waits.
   async #search(defers: boolean, limitMs: number): Promise<void> {
-    const { emit } = this.#components
+    const { emit, settings } = this.#components
     const { outbox } = this.#process
     await this.#owner?.leave().catch(noop)
     this.#owner = undefined
     const startMs = timers.monotonicMs()
+    this.#vacantMs ??= startMs
     const ownFromMs = this.#ownFromMs(defers || this.#lacksFunction())
     while (!this.#isClosed && outbox.isVacant) {
       try {
@@ -148,10 +227,10 @@ export class OwnerElection {
           emit('background-error', { what: 'taking over', error })
         this.obstacle = error
         this.#isUnable ||= !isTaken(error)
-        const isLate = timers.monotonicMs() - startMs >= limitMs
+        const isLate = (await this.#stalledMs()) >= settings.ownerTimeoutMs
         if (isLate && error.code === 'VARVE_LOCKED') this.refusal = error
-        if (isLate && !outbox.isNeeded) return
-        await sleep(keepAliveTimers, isTaken(error) && !isLate ? pausesMs.locked : pausesMs.failed)
+        if (this.#mayRest || (timers.monotonicMs() - startMs >= limitMs && !outbox.isNeeded)) return
+        await sleep(keepAliveTimers, isTaken(error) && !isLate ? pausesMs.locked : pausesMs.failed, this.#attemptEnded)
       }
     }
   }
@@ -182,14 +261,32 @@ export class OwnerElection {
 
   /** Resolves to false if no owner listens. */
   async #connect(): Promise<boolean> {
-    const { directory, settings } = this.#components
-    const channel = await connect(directory, Math.min(connectMsMax, settings.ownerTimeoutMs))
+    const { directory } = this.#components
+    const attempt = this.#attempt ?? this.#beginAttempt()
+    for (let step = 0; step < patience.steps && !attempt.isOver && !this.#isClosed; step++)
+      await sleep(keepAliveTimers, patience.stepMs, this.#attemptEnded)
+    if (attempt.isOver) this.#attempt = undefined
+    const channel = attempt.isOver ? await attempt.result : 'silent'
     if (channel === 'silent') {
       const text = `The owner of ${directory} does not answer: it is stopped or hangs. Let it continue, or end it. The file LOCK names its process.`
       throw new VarveError('VARVE_OWNER_TIMEOUT', text, { file: directory })
     }
     if (channel !== 'absent') this.#use(channel, false)
     return channel !== 'absent'
+  }
+
+  #beginAttempt(): Attempt {
+    const result = connect(this.#components.directory, this.#closing.signal, () => {
+      attempt.hasListener = true
+    })
+    const attempt: Attempt = { result, isOver: false, hasListener: false }
+    void result.catch(noop).then(() => {
+      attempt.isOver = true
+      this.#attemptEnded.wake()
+      if (this.#isStarted) this.search(false)
+    })
+    this.#attempt = attempt
+    return attempt
   }
 
   async #openOwned(options: OpenOptions): Promise<Components> {
@@ -225,7 +322,7 @@ export class OwnerElection {
   }
 
   #use(wire: Wire, isOwner: boolean): void {
-    this.obstacle = this.refusal = undefined
+    this.obstacle = this.refusal = this.#vacantMs = undefined
     this.#process.noteOwner(wire, isOwner)
   }
 
@@ -254,9 +351,13 @@ export class OwnerElection {
     this.#isClosed = true
     this.#alarm.end()
     this.#exitWatch.close()
+    this.#attemptEnded.wake()
     await this.#searching
+    this.#closing.abort()
+    await this.#attempt?.result.then((channel) => typeof channel === 'string' || channel.destroy(), noop)
     if (this.#owner === undefined) await this.#process.outbox.finish()
     this.#process.outbox.close()
+    await this.#lockWatch.idle()
     await this.#owner?.leave()
     if (this.#process.outbox.hasBacklog) await this.#uploadBacklog()
   }

@@ -12,6 +12,7 @@ import { createEngine } from '../../components/memory-budget.ts'
 import type { AccessRules, OpenMode } from '../../components/open-mode.ts'
 import { checkDirectory, enter } from '../../components/recovery.ts'
 import type { Stats } from '../../components/stats.ts'
+import { join, positionName } from '../../disk/files.ts'
 import { Disk, type Stat } from '../../disk/fs.ts'
 import { applyKey } from '../../disk/key-files.ts'
 import type { Point } from '../../engine/read/pins.ts'
@@ -25,6 +26,7 @@ import { RemoteCaches } from '../rpc/remote-caches.ts'
 import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
 import { RemoteSource } from '../rpc/remote-source.ts'
 import { DeclaredIndexes } from './declared-indexes.ts'
+import { findLogEnd } from './log-end.ts'
 import type { IndexClaim, News, SentIndex, Task, TaskCall } from './messages.ts'
 import { Mirror, type MirrorUser } from './mirror.ts'
 import { findMirror, mirrors, type SharedMirror } from './mirrors.ts'
@@ -39,6 +41,8 @@ const followMs = { busy: 4, idle: 64 } as const
 /** After this long without a change, the owner is asked to report the next one, and the mirror rests until then. */
 const restAfterMs = 1_000
 const sliceMs = 3
+/** No call waits for these tasks. The owner also ends the pins of a process that has gone. */
+const backgroundTasks: readonly Task['type'][] = ['unpin', 'compress', 'cacheBound', 'cacheReads']
 
 export async function openSharingProcess(path: string, settings: Settings, candidacy: Candidacy): Promise<Components> {
   const environment = realEnvironment(settings)
@@ -93,6 +97,7 @@ class SharingProcess implements AccessRules, MirrorUser {
   #quietMs = 0
   #rest: 'asked' | 'granted' | undefined
   #ownership: Ownership = { isOwner: false, ownerPid: 0 }
+  #hasConnected = false
   #hasMirror = true
   #shared: SharedMirror | undefined
 
@@ -105,6 +110,7 @@ class SharingProcess implements AccessRules, MirrorUser {
       onAnswer: (message, bytes) => this.#link.receive(message, bytes),
       onNews: (news) => this.#noteNews(news),
       onVacant: (defers) => this.#election.search(defers),
+      onWaiting: () => void this.#election.checkProgress(),
       obstacle: () => this.#election.obstacle
     })
     this.#link = new Link({
@@ -158,11 +164,48 @@ class SharingProcess implements AccessRules, MirrorUser {
     mirror.join(this)
     this.#opens.set(this.declarations, place)
     await this.#election.start()
-    // The first owner creates the data key.
-    if (settings.encryptionKey !== undefined) await applyKey(recovered.disk, directory, settings.encryptionKey)
-    await this.#source.greet()
+    await this.#applyKey()
+    await this.#greet()
     await this.#followInSlices()
     this.#alarm.set(followMs.busy)
+  }
+
+  // The first owner creates the data key.
+  async #applyKey(): Promise<void> {
+    const { directory, recovered, settings } = this.#components
+    if (settings.encryptionKey !== undefined) await applyKey(recovered.disk, directory, settings.encryptionKey)
+  }
+
+  async #greet(): Promise<void> {
+    const { directory, recovered } = this.#components
+    const greeted = this.#source.greet(this.isOwner)
+    if (await this.outbox.awaitUnlessBlocked(greeted)) return greeted
+    // If POSITION was removed, the owner hands over, and the next one creates it.
+    if ((await recovered.disk.statIfThere(join(directory, positionName))) === undefined) await this.#source.greet()
+  }
+
+  async readBeside(holderPid: number, isListening: boolean): Promise<boolean> {
+    await this.#applyKey()
+    if (!isListening && !(await this.#followToLogEnd())) return false
+    this.outbox.beginWithoutOwner()
+    this.#noteOwnership({ isOwner: false, ownerPid: holderPid })
+    return true
+  }
+
+  async #followToLogEnd(): Promise<boolean> {
+    const { directory, recovered } = this.#components
+    try {
+      const bytes = await recovered.disk.stored.readFile(join(directory, positionName))
+      const index = await findLogEnd(this.#components)
+      if (index === undefined) return false
+      this.#mirror.standIn(index, bytes)
+      await this.#followInSlices()
+      return true
+    } catch {
+      // The holder of the lock may be in the middle of a change. It reports damage itself.
+      this.#mirror.closePosition()
+      return false
+    }
   }
 
   #close(): Promise<void> {
@@ -211,12 +254,19 @@ class SharingProcess implements AccessRules, MirrorUser {
     const { functions, claims } = this.declarations
     const { rank } = this.#election
     const { durability } = this.#components.settings
-    const isOpening = this.#ownership.ownerPid === 0
-    this.#ownership = ownership
+    const isOpening = !this.#hasConnected
+    // `readBeside` has reported this owner.
+    if (isOpening && !isOwner && wire.peerPid === this.#ownership.ownerPid) this.#ownership = ownership
+    else this.#noteOwnership(ownership)
+    this.#hasConnected = true
     this.#mirror.closePosition()
     this.outbox.connect(wire, { notice: 'hello', functions, claims, durability, rank, isOpening }, isOwner)
     if (this.#rest !== undefined) this.#endRest()
     this.#caches.noteOwner()
+  }
+
+  #noteOwnership(ownership: Ownership): void {
+    this.#ownership = ownership
     callListener(() => this.#components.emit('owner-changed', ownership))
   }
 
@@ -234,11 +284,9 @@ class SharingProcess implements AccessRules, MirrorUser {
   }
 
   /** Resolves when the owner has done the task, and the mirror shows its effect. */
-  async ask(task: Task): Promise<Buffer> {
+  async ask(task: Task, keepsAlive = !backgroundTasks.includes(task.type)): Promise<Buffer> {
     // A timeout of these tasks would fail all later queries of the index, leave a cache without its bound, or keep tables.
     const outlastsPause = (): boolean => ['declare', 'build', 'cacheBound', 'unpin'].includes(task.type)
-    // The owner ends the pins of a process that has gone.
-    const keepsAlive = task.type !== 'unpin'
     const [, bytes] = await this.#link.ask<undefined, TaskCall>({ type: 'task', task }, outlastsPause, keepsAlive)
     this.checkView()
     return bytes

@@ -8,12 +8,12 @@
 // of the pipe, so that such an account cannot pass on the challenge of the next owner.
 
 import { once } from 'node:events'
-import { rename, unlink, writeFile } from 'node:fs/promises'
+import { access, constants, rename, unlink, writeFile } from 'node:fs/promises'
 import { createConnection, createServer } from 'node:net'
+import { onAbort } from '../../base/abort.ts'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { permissionFault } from '../../base/permissions.ts'
-import { timers } from '../../base/timers.ts'
 import { join, socketName } from '../../disk/files.ts'
 import { Channel } from './channel.ts'
 import { createSocketFile, isId, newId, type SocketFile, withAddress } from './socket-file.ts'
@@ -76,33 +76,46 @@ async function admit(channel: Channel, directory: string, { isPrivate, pipeId }:
   return true
 }
 
-/** 'absent': no owner listens, or it has closed the connection. 'silent': the owner has not answered in time. */
-export async function connect(directory: string, timeoutMs: number): Promise<Channel | 'absent' | 'silent'> {
-  const late = new AbortController()
-  const cancelTimer = timers.after(timeoutMs, () => late.abort(), true)
+/**
+ * Waits for the owner's answer until the signal is aborted, without keeping the process alive. `onListener` is called when
+ * it is certain that an owner listens. 'absent': none does, or it has closed the connection. 'silent': it has not answered.
+ */
+export async function connect(
+  directory: string,
+  signal: AbortSignal,
+  onListener: () => void = noop
+): Promise<Channel | 'absent' | 'silent'> {
   try {
     return await withAddress(directory, async (path, pipeId) => {
       const socket = createConnection({ path })
       const channel = new Channel(socket)
-      late.signal.addEventListener('abort', () => channel.destroy())
+      const stopListening = onAbort(signal, () => channel.destroy())
       try {
-        await once(socket, 'connect', { signal: late.signal })
-        if ((await enter(channel, directory, pipeId)) && !late.signal.aborted) return channel
+        await once(socket, 'connect', { signal })
+        onListener()
+        if ((await enter(channel, directory, pipeId)) && !signal.aborted) return channel
       } catch (error) {
         channel.destroy()
         throw error
+      } finally {
+        stopListening()
       }
       channel.destroy()
-      return late.signal.aborted ? 'silent' : 'absent'
+      return signal.aborted ? 'silent' : 'absent'
     })
   } catch (error) {
     // EAGAIN: the queue of connections that the owner has not accepted is full.
     if (['ABORT_ERR', 'EAGAIN'].includes(codeOf(error))) return 'silent'
     if (['ENOENT', 'ENOTSOCK', 'ECONNREFUSED', 'ECONNRESET', 'EPIPE'].includes(codeOf(error))) return 'absent'
     throw explained(error, directory, 'used')
-  } finally {
-    cancelTimer()
   }
+}
+
+/** Rejects if the owner would refuse this account. */
+export function checkAccount(directory: string): Promise<void> {
+  return access(directory, constants.W_OK).catch((error: unknown) => {
+    throw explained(error, directory, 'used')
+  })
 }
 
 async function enter(channel: Channel, directory: string, pipeId: string): Promise<boolean> {
@@ -158,6 +171,6 @@ function explained(cause: unknown, directory: string, verb: 'created' | 'used'):
   }
   const advice =
     permissionFault(cause, 'that', directory) ??
-    'The option shared needs the right to write the directory, and a local file system that supports sockets.'
+    'A shared database needs the right to write the directory, and a local file system that supports sockets.'
   return new VarveError('VARVE_IO_ERROR', `${text} ${advice}`, { cause, file })
 }

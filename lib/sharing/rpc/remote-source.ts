@@ -3,7 +3,7 @@
 import { noop } from '../../base/empty.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import type { ChangeSource, LogReader, Position, Slice } from '../../changes/source.ts'
-import type { Lineage } from '../../engine/tree/lineage.ts'
+import { type Lineage, lineageOf } from '../../engine/tree/lineage.ts'
 import type { LsmTree } from '../../engine/tree/lsm-tree.ts'
 import type { Writer } from '../../engine/write/writer.ts'
 import type { Link } from './link.ts'
@@ -30,17 +30,18 @@ export class RemoteSource implements ChangeSource {
     this.#context = context
   }
 
-  /** Must resolve before any other call. */
-  async greet(): Promise<void> {
-    this.#greeting = (await this.#link.ask<SourceGreeting>({ type: 'greet' }))[0]
+  /** In an attached thread, it must resolve before any other call. One that is not awaited outlasts a pause. */
+  async greet(isAwaited = true): Promise<void> {
+    this.#greeting = (await this.#link.ask<SourceGreeting>({ type: 'greet' }, () => !isAwaited, isAwaited))[0]
   }
 
   get lineage(): Lineage {
-    return this.#context.tree.version.lineage ?? (this.#greeting as SourceGreeting).lineage
+    const { version } = this.#context.tree
+    return version.lineage ?? this.#greeting?.lineage ?? lineageOf(version)
   }
 
   get start(): number {
-    return (this.#greeting as SourceGreeting).start
+    return this.#greeting?.start ?? 0
   }
 
   now(): number {

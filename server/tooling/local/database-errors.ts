@@ -32,5 +32,5 @@ export const leftoverText = ({ path, isPlain }: Leftover): string =>
 export function lockedText(error: unknown): string {
   const { file } = error as { readonly file?: string }
   const advice = ' This command needs the directory alone, so stop all processes that share it.'
-  return messageOf(error).replace(lockAdvice, file !== undefined && isShared(file) ? advice : '')
+  return messageOf(error).replace(lockAdvice, '') + (file !== undefined && isShared(file) ? advice : '')
 }

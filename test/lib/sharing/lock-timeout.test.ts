@@ -1,11 +1,14 @@
 // The option lockTimeoutMs, and the adapters with it and with `shared`.
+import { utimesSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Keyv } from 'keyv'
 import { createStorage } from 'unstorage'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { varveDriver } from '../../../lib/adapters/unstorage.ts'
+import { timers } from '../../../lib/base/timers.ts'
+import { Disk } from '../../../lib/disk/fs.ts'
 import { type OpenOptions, open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { failureOf } from '../support/databases.ts'
@@ -64,6 +67,20 @@ test.each([{}, { readOnly: true, lock: true }, { shared: true }])(
     expect([code, message]).toEqual(['VARVE_LOCKED', expect.stringMatching(`process ${process.pid} .*shared`)])
   }
 )
+
+test.each([{}, { shared: true }])('with %j, the time starts again with each holder', async (options) => {
+  await using holder = await open(scratch())
+  const [{ lock }, { monotonicMs }, hourMs] = [Disk.prototype, timers, 3_600_000]
+  let holders = 0
+  using _now = vi.spyOn(timers, 'monotonicMs').mockImplementation(() => monotonicMs() + holders * hourMs)
+  using _lock = vi.spyOn(Disk.prototype, 'lock').mockImplementation(async function (this: Disk, ...all) {
+    if (++holders === 10) await holder.close()
+    utimesSync(`${holder.path}/LOCK`, holders, holders)
+    return lock.apply(this, all)
+  })
+  await using db = await open(holder.path, { ...options, lockTimeoutMs: 2 * hourMs })
+  expect([holders, await db.increment('n')]).toEqual([10, 1])
+})
 
 test('invalid uses are refused', async () => {
   await using db = await open(scratch())

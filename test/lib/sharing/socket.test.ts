@@ -14,7 +14,7 @@ import { scratch } from '../../support/directory.ts'
 import { needsUnixSockets, skipUnless } from '../../support/skip.ts'
 import { closedDatabase, failureOf } from '../support/databases.ts'
 
-const longMs = 600_000
+const never = new AbortController().signal
 const none = Buffer.alloc(0)
 
 async function listening(directory = scratch()) {
@@ -25,7 +25,7 @@ async function listening(directory = scratch()) {
   })
   atEnd(() => listener.close())
   const pair = async (path = directory) => {
-    const channel = await connect(path, longMs)
+    const channel = await connect(path, never)
     expect(channel).toBeInstanceOf(Channel)
     return [admitted.at(-1), channel] as [owner: Channel, other: Channel]
   }
@@ -114,7 +114,7 @@ test('a long path and a link lead to the same socket, which leaves no file', asy
   await pair(join(folder, 'link'))
   expect(readdirSync(long)).toEqual(['SOCKET'])
   await listener.close()
-  expect([readdirSync(long), readdirSync(folder).length, await connect(long, longMs)]).toEqual([[], 2, 'absent'])
+  expect([readdirSync(long), readdirSync(folder).length, await connect(long, never)]).toEqual([[], 2, 'absent'])
 })
 
 test('a stale socket disturbs nothing', async () => {
@@ -129,7 +129,7 @@ test('a stale socket disturbs nothing', async () => {
     renameSync(kept, path)
   }
   await leaveStale()
-  expect(await connect(directory, longMs)).toBe('absent')
+  expect(await connect(directory, never)).toBe('absent')
   expect([(await verify(directory)).ok, (await repair(directory)).ok]).toEqual([true, true])
   await leaveStale()
   await (await open(directory)).close()
@@ -164,11 +164,11 @@ test('silent connections are limited, and keep no process out', async () => {
 })
 
 test('an owner that is silent, has another protocol, or does not rename the proof is not used', async () => {
-  expect(await connect(await mockOwner(), 10)).toBe('silent')
+  expect(await connect(await mockOwner(), AbortSignal.timeout(10))).toBe('silent')
   const newer = await mockOwner(JSON.stringify({ protocol: protocolVersion + 1, pid: 7 }))
-  expect((await failureOf(() => connect(newer, longMs))).code).toBe('VARVE_UNSUPPORTED')
+  expect((await failureOf(() => connect(newer, never))).code).toBe('VARVE_UNSUPPORTED')
   const greeting = JSON.stringify({ protocol: protocolVersion, pid: 7, challenge: 'a'.repeat(24) })
-  expect(await connect(await mockOwner(greeting, 'welcome'), longMs)).toBe('absent')
+  expect(await connect(await mockOwner(greeting, 'welcome'), never)).toBe('absent')
 })
 
 describe.runIf(skipUnless(...needsUnixSockets))('a Unix socket', () => {

@@ -81,7 +81,7 @@ test('an owner that hangs fails writes but not reads, and stays the only writer'
   expect(await codeOf(() => db.increment('n', 10))).toBe('VARVE_OUTCOME_UNKNOWN')
   expect(await codeOf(() => db.increment('n', 100))).toBe('VARVE_OWNER_TIMEOUT')
   calm()
-  expect(await codeOf(() => join(db.path, { ownerTimeoutMs: 1 }))).toBe('VARVE_OWNER_TIMEOUT')
+  expect(await (await join(db.path, { ownerTimeoutMs: 1 })).get('n')).toBe('1')
   expect(await db.get('n')).toBe('1')
   const next = db.increment('n', 1000)
   await thread.resume()

@@ -73,6 +73,17 @@ test('a script ends without close, as the owner and beside one', async () => {
   expect(await runNode(['-e', code, path])).toEqual({ code: 0, stdout: '2\n', stderr: '' })
 })
 
+test('short runs that start together all succeed', async () => {
+  const path = scratch()
+  const code = `require('varve').open(process.argv[1], ${JSON.stringify(patient)}).then(async (db) => {
+    console.log(String(await db.increment('runs')))
+    await db.close()
+  })`
+  const runs = await Promise.all(Array.from({ length: 12 }, () => runNode(['-e', code, path])))
+  const sums = runs.map(({ stdout, stderr }) => stderr || Number(stdout))
+  expect(new Set(sums)).toEqual(new Set(runs.map((_, i) => i + 1)))
+})
+
 test('each owner continues the archive, and several processes start from it at once', async () => {
   const path = join(scratch(), 'data')
   const options = { archive: { url: pathToFileURL(scratch()).href, restoreIfMissing: true } }
@@ -102,22 +113,44 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has no SIGSTOP'))
     const owner = await Peer.open(path)
     await owner.run((db) => db.increment('count'))
     const hasty = { shared: true, ownerTimeoutMs: 200 }
-    await using db = await untilAnswered(() => open(path, hasty))
+    await using db = await open(path, hasty)
+    await untilAnswered(() => db.drain())
     owner.child.kill('SIGSTOP')
     const { code, message } = await failureOf(() => db.increment('count'))
     expect([code, message]).toEqual(['VARVE_OUTCOME_UNKNOWN', expect.stringContaining(`${owner.child.pid}`)])
     expect((await failureOf(() => db.put('refused', ''))).code).toBe('VARVE_OWNER_TIMEOUT')
-    expect((await failureOf(() => open(path, hasty))).code).toBe('VARVE_OWNER_TIMEOUT')
     expect([await db.get('count'), db.stats().shared?.isOwner]).toEqual(['1', false])
     owner.child.kill('SIGCONT')
     await untilAnswered(() => db.put('later', ''))
     expect(await db.getMany(['count', 'refused', 'later'])).toEqual([expect.stringMatching(/^[12]$/), undefined, ''])
   })
 
+  test.each(['db.close()', 'undefined'])('lets a script read, and end after %s', async (end) => {
+    const path = scratch()
+    const owner = await Peer.open(path)
+    await owner.run(async (db) => {
+      await db.space('tasks').index('size', (value) => value.length, { version: 1 }).ready
+      await db.space('tasks').put('first', 'buy milk')
+    })
+    owner.child.kill('SIGSTOP')
+    const code = `require('varve').open(process.argv[1], ${JSON.stringify(patient)}).then(async (db) => {
+      await db.space('pages', { maxBytes: 1 << 20, compression: 'none' }).get('none')
+      const index = db.space('tasks').index('size', (value) => value.length, { version: 1 })
+      console.log(await db.space('tasks').get('first'), await index.count({ eq: 8 }), db.stats().shared.ownerPid)
+      await ${end}
+    })`
+    expect(await runNode(['-e', code, path])).toMatchObject({
+      code: 0,
+      stderr: '',
+      stdout: `buy milk 1 ${owner.child.pid}\n`
+    })
+  })
+
   test('lets concurrent calls of decide time out together', async () => {
     const path = scratch()
     const owner = await Peer.open(path)
-    await using db = await untilAnswered(() => open(path, { shared: true, ownerTimeoutMs: 200 }))
+    await using db = await open(path, { shared: true, ownerTimeoutMs: 200 })
+    await untilAnswered(() => db.drain())
     owner.child.kill('SIGSTOP')
     let runs = 0
     const decide = (key: string) =>
