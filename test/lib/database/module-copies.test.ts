@@ -92,3 +92,13 @@ test('a VarveError is recognised across copies, and other classes are not', asyn
     expect(none instanceof VarveError).toBe(false)
   }
 })
+
+test('an open waits for the close of another copy', async () => {
+  const path = directory()
+  const before = await load().open(path)
+  const { open } = load()
+  void before.put('a', '1')
+  void before.close()
+  await using db = await open(path)
+  expect(await db.get('a')).toBe('1')
+})
