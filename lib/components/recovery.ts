@@ -110,7 +110,7 @@ export async function recover(
   const disk = await enter(new Disk(environment.fs, environment.executor), directory, settings)
   const held: Held = new Set<native.Handle>([disk.stored.fs, disk.fs])
   try {
-    const locking = lockDirectory(disk, directory, !settings.readOnly, settings.lockTimeoutMs).then((lock) => {
+    const locking = lockDirectory(disk, directory, !settings.readOnly, settings).then((lock) => {
       held.add(lock)
       return lock
     })
