@@ -2,7 +2,7 @@
 // this way, so they have the logins, rights, limits, forwarding and observers of any other client.
 import type { IncomingMessage } from 'node:http'
 import type { Connection } from '../base/net/connection.ts'
-import { MemorySocket } from '../base/net/memory-socket.ts'
+import { LocalConnection } from '../base/net/local-connection.ts'
 import type { Identity, Users } from '../core/auth/users.ts'
 import { HttpError } from './answer.ts'
 
@@ -14,11 +14,10 @@ export interface Credentials {
 }
 
 /** Returns the client's end of a connection within the process. The server sees the address of the HTTP client. */
-export function connectAs(identity: Identity, { socket }: IncomingMessage, accept: Accept): MemorySocket {
-  const { client, server } = MemorySocket.pair()
-  const { remoteAddress, remotePort, localAddress, localPort } = socket
-  accept(Object.assign(server, { remoteAddress, remotePort, localAddress, localPort }), identity)
-  return client.unref()
+export function connectAs(identity: Identity, { socket }: IncomingMessage, accept: Accept): Connection {
+  const { client, server } = LocalConnection.pair(socket)
+  accept(server, identity)
+  return client
 }
 
 /** Undefined if the credentials are wrong. Failures count towards the same limit as those on the port for clients. */

@@ -18,6 +18,7 @@ import {
 import { keepAliveSecondsMax } from '../base/net/keep-alive.ts'
 import { NodeListener } from '../base/net/node-listener.ts'
 import { Reactor } from '../base/net/reactor.ts'
+import { Registry } from '../base/net/registry.ts'
 import { listenOnSocket, type SocketListener, type SocketOptions } from '../base/net/socket-file.ts'
 import { TlsAcceptor, type TlsOptions } from '../base/net/tls.ts'
 import { errorReply } from '../base/protocol/reply.ts'
@@ -143,8 +144,8 @@ export class Server {
   readonly #onFull: ServerOptions['onFull']
   #reportedFullMs = Number.NEGATIVE_INFINITY
   readonly #onFault: (error: unknown) => void
-  readonly #connections = new Map<number, ClientConnection>()
-  readonly #callers = new Map<number, Caller>()
+  readonly #connections = new Registry<ClientConnection>()
+  readonly #callers = new Registry<Caller>()
   readonly #view: ServerView
   readonly #users: Users
   readonly #memory: Memory
@@ -332,7 +333,7 @@ export class Server {
 
   /** Checks the time limits of all connections; cheaper than a timer for each. */
   #tick(): void {
-    this.#tickConnections([...this.#connections.keys()], 0)
+    this.#tickConnections(this.#connections.ids(), 0)
     this.#clusterClients?.tick()
     this.#activity.tick()
     this.#view.waits.plan()
@@ -466,9 +467,12 @@ export class Server {
       onLimit: this.#onLimit,
       onFault: this.#onFault
     })
-    this.#connections.set(id, connection)
-    this.#callers.set(id, connection.caller)
-    void connection.closed.then(() => this.#connections.delete(id) && this.#callers.delete(id))
+    this.#connections.add(id, connection)
+    this.#callers.add(id, connection.caller)
+    void connection.closed.then(() => {
+      this.#connections.delete(id)
+      this.#callers.delete(id)
+    })
     return connection.caller
   }
 

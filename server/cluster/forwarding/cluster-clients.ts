@@ -3,6 +3,7 @@
 // disconnected, which is the only way to tell them that they have missed a message.
 
 import { randomUUID } from 'node:crypto'
+import type { ReadonlyRegistry } from '../../base/net/registry.ts'
 import { ClusterPorts } from '../../base/topology/cluster-ports.ts'
 import type { Trouble } from '../../base/topology/condition.ts'
 import { assessCluster } from '../../base/topology/health/assessment.ts'
@@ -29,7 +30,7 @@ interface ClusterClientsContext extends ForwarderContext {
   readonly shards?: ServedShards | undefined
   readonly masterName: string
   readonly broker: Broker
-  readonly connections: ReadonlyMap<number, ClientConnection>
+  readonly connections: ReadonlyRegistry<ClientConnection>
   readonly onStale: (isStale: boolean) => void
 }
 

@@ -15,6 +15,7 @@
 // only when all of its requests are answered, also those that a hold has kept waiting.
 
 import { sleep, WakeSignal } from '../../../lib/internal/base.ts'
+import type { ReadonlyRegistry } from '../../base/net/registry.ts'
 import { type ClusterView, leads } from '../../base/topology/view.ts'
 import type { Caller } from '../../core/commands/base/caller.ts'
 import { listensToSentinels } from '../../core/commands/cluster/sentinel.ts'
@@ -22,7 +23,7 @@ import type { ClientConnection } from '../../core/connection/client-connection.t
 
 export interface HoldContext {
   readonly view: ClusterView
-  readonly connections: ReadonlyMap<number, ClientConnection>
+  readonly connections: ReadonlyRegistry<ClientConnection>
   readonly nowMs: () => number
   readonly after: (ms: number, call: () => void) => () => void
 }

@@ -5,13 +5,14 @@
 // 2. As soon as users exist, at least one user with a password can log in and run ACL SETUSER.
 // 3. A connection holds the Identity of its user, so changed grants apply from its next command on.
 // 4. A failed login costs one scrypt hash whether or not the user exists, so its duration does not reveal names. It costs
-//    two while any user has both imported and other hashes. Repeating a login costs only an HMAC.
+//    two while any user has both imported and other hashes. Repeating a login costs only a SHA-256.
 // 5. A login that is known to be right passes the throttle, and a wrong one counts against its address only once. A
 //    client with an old password therefore does not lock out the other clients at its address.
 // 6. A login replaces the imported hash of its password (password.ts) without waiting for that write. If the write fails,
 //    as on a follower or a full disk, the imported hash stays valid.
 
 import { features, supports } from '../../../lib/internal/base.ts'
+import { Registry } from '../../base/net/registry.ts'
 import type { CommandTable } from '../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { needsClusterVersion } from '../store/cluster-version.ts'
@@ -121,7 +122,8 @@ export class Users {
   readonly #guesses: Throttle
   /** Counts the repetitions of each wrong login, by its digest. */
   readonly #repetitions: Throttle
-  readonly #listeners = new Set<() => void>()
+  readonly #listeners = new Registry<() => void>()
+  #listenerCount = 0
   readonly #logins = new Logins()
   readonly #known = new Map<string, KnownUser>()
   readonly #guest: { readonly name: string; access: Access } = { name: defaultUser, access: fullAccess }
@@ -146,12 +148,13 @@ export class Users {
 
   /** Calls the listener whenever the rights of a user may have changed, until the returned function is called. */
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener)
-    return () => this.#listeners.delete(listener)
+    const id = this.#listenerCount++
+    this.#listeners.add(id, listener)
+    return () => this.#listeners.delete(id)
   }
 
   #changed(): void {
-    for (const listener of this.#listeners) listener()
+    for (const listener of this.#listeners.values()) listener()
   }
 
   /** Creates the table from the stored records. */

@@ -12,6 +12,7 @@ import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type SecureContextOptions, TLSSocket } from 'node:tls'
 import type { Connection } from '../../base/net/connection.ts'
+import { Registry } from '../../base/net/registry.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { Identity } from '../../core/auth/users.ts'
 import type { Caller, ServerView } from '../../core/commands/base/caller.ts'
@@ -52,11 +53,13 @@ interface Call {
   readonly bearer: Bearer
   readonly input: Share
   readonly output: Share
-  readonly signal: AbortSignal
   readonly end: () => void
   readonly hasEnded: () => boolean
-  /** That of its latest connection. */
-  caller?: Caller
+  /** Its latest connection. */
+  connection: RespConnection | undefined
+  caller: Caller | undefined
+  /** Only for shards, because a signal costs more than a short command. */
+  ending: AbortController | undefined
 }
 
 type Commands = Exclude<RestRequest, { kind: 'events' }>
@@ -81,7 +84,8 @@ export class RestApi {
   readonly #pacer: Pacer
   /** The number of waiting requests of each HTTP connection. */
   readonly #waiting = new WeakMap<object, number>()
-  readonly #unfinished = new Set<ServerResponse>()
+  /** By the numbers of their shares of the output. */
+  readonly #unfinished = new Registry<ServerResponse>()
   /** Calls that wait for memory have no connection to the server, but they hold sockets that probes need. */
   #callCount = 0
 
@@ -112,7 +116,8 @@ export class RestApi {
     const output = new Share(this.#output)
     try {
       if (response.socket === null) await this.#waitForSocket(request, response)
-      this.#unfinished.add(response.once('close', () => this.#unfinished.delete(response)))
+      this.#unfinished.add(output.number, response)
+      response.on('close', () => this.#unfinished.delete(output.number))
       await this.#answer(request, response, input, output)
     } catch (error) {
       if (!(error instanceof HttpError)) this.#options.server.view.onFault(error)
@@ -138,7 +143,7 @@ export class RestApi {
   async #finished(): Promise<void> {
     let timer: NodeJS.Timeout | undefined
     await Promise.race([
-      Promise.allSettled([...this.#unfinished].map((response) => once(response, 'close'))),
+      Promise.allSettled([...this.#unfinished.values()].map((response) => once(response, 'close'))),
       new Promise((resolve) => (timer = setTimeout(resolve, closeMs)))
     ])
     clearTimeout(timer)
@@ -164,22 +169,34 @@ export class RestApi {
     const bearer = await tokens.bearerOf(request)
     const encoding = encodingOf(request)
     if (this.#callCount >= this.#options.server.view.limits.connectionsMax) throw this.#turnAway(response)
-    const ending = new AbortController()
-    const { signal } = ending
+    let isEnded = false
     const end = (): void => {
+      isEnded = true
+      call.connection?.close()
       // Without a reason, each call would create an exception with its stack.
-      ending.abort('ended')
+      call.ending?.abort('ended')
       input.stopWaiting()
       output.stopWaiting()
     }
     let grace: NodeJS.Timeout | undefined
-    const hasEnded = (): boolean => signal.aborted || grace !== undefined
-    const call: Call = { request, response, bearer, input, output, signal, end, hasEnded }
+    const hasEnded = (): boolean => isEnded || grace !== undefined
+    const call: Call = {
+      request,
+      response,
+      bearer,
+      input,
+      output,
+      end,
+      hasEnded,
+      connection: undefined,
+      caller: undefined,
+      ending: undefined
+    }
     const stopWatching = tokens.onRevoked(bearer, () => {
       grace ??= setTimeout(end, revokedMs).unref()
       this.#unblock(call)
     })
-    response.once('close', end)
+    response.on('close', end)
     this.#callCount++
     try {
       const outcome = await this.#readAndRun(call)
@@ -241,7 +258,7 @@ export class RestApi {
     if (turn === undefined || output.isRepeatable) return turn
     response.off('close', end)
     await turn
-    if (this.#unfinished.has(response)) response.once('close', end)
+    if (this.#unfinished.has(output.number)) response.on('close', end)
     else setImmediate(end)
   }
 
@@ -252,15 +269,15 @@ export class RestApi {
       return await run(read, this.#runnerOf(connection, call))
     } catch (error) {
       if (!(error instanceof NoRoom)) throw error
-      // The listener would keep the connection and its unfinished reply in memory.
-      call.signal.removeEventListener('abort', connection.close)
+      // The call would keep the unfinished reply in memory.
+      call.connection = undefined
       connection.close()
       return undefined
     }
   }
 
   #connect(call: Call): RespConnection {
-    const { request, response, signal, hasEnded } = call
+    const { request, response, hasEnded } = call
     const { identity } = call.bearer
     if (hasEnded()) throw new HttpError(401, 'The token was revoked.')
     const { server, hasStaleReads } = this.#options
@@ -275,9 +292,8 @@ export class RestApi {
     call.caller = caller
     // Clients send this header, even if it is empty, unless their option readYourWrites is off.
     caller.readsLatest = hasStaleReads && request.headers['upstash-sync-token'] !== undefined
-    const connection = new RespConnection(socket)
-    signal.addEventListener('abort', connection.close)
-    return connection
+    call.connection = new RespConnection(socket)
+    return call.connection
   }
 
   #turnAway(response: ServerResponse): HttpError {
@@ -286,12 +302,15 @@ export class RestApi {
     return new HttpError(503, `The server ${cause}. Nothing has run; try again.`)
   }
 
-  #runnerOf(connection: RespConnection, { bearer: { credentials }, output: share, signal }: Call): Runner {
+  #runnerOf(connection: RespConnection, call: Call): Runner {
+    const { bearer, output: share } = call
     const { view } = this.#options.server
     const ask: Ask = (commands) => connection.ask(commands, share)
     if (view.cluster?.shards?.map === undefined) return runnerOn(ask)
     const here = { ask, takesWrites: this.#options.forwardsWrites }
-    return new ShardRouter(view, view.cluster.shards.map, here, this.#pool, { credentials, share, signal })
+    call.ending ??= new AbortController()
+    const borrower = { credentials: bearer.credentials, share, signal: call.ending.signal }
+    return new ShardRouter(view, view.cluster.shards.map, here, this.#pool, borrower)
   }
 }
 

@@ -1,19 +1,19 @@
 // RespConnection: sends the commands of a request to this server or to another shard, and reads replies on demand.
-import type { Duplex } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { SliceCounter } from '../../../lib/internal/base.ts'
+import type { Connection } from '../../base/net/connection.ts'
 import { ReplyError, ReplyParser, type ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { Share } from './budget.ts'
 import { parsedBytesMax, pieceBytes, unitsOfItem } from './limits.ts'
 import type { Words } from './request.ts'
 
 export class RespConnection {
-  readonly #socket: Duplex
+  readonly #socket: Connection
   readonly #parser = new ReplyParser({ depthMax: 128 })
   readonly #chunks: Buffer[] = []
   #wake = (): void => {}
 
-  constructor(socket: Duplex) {
+  constructor(socket: Connection) {
     this.#socket = socket
     socket.on('data', (chunk: Buffer) => {
       for (let at = 0; at < chunk.length; at += parsedBytesMax)
@@ -51,7 +51,7 @@ export class RespConnection {
     const slices = new SliceCounter()
     let text = ''
     const flush = (): void => {
-      this.#socket.write(text, 'latin1')
+      this.#socket.write(Buffer.from(text, 'latin1'))
       text = ''
     }
     for (const words of commands) {

@@ -1,6 +1,7 @@
 // Caller: the client whose requests are executed, with its user and the settings that its commands have made. ServerView
 // is the part of the server that commands may use. The types refer to each other, so they share one file.
 import type { Stats } from '../../../../lib/index.ts'
+import type { ReadonlyRegistry } from '../../../base/net/registry.ts'
 import type { CommandDescription, CommandRequest } from '../../../base/protocol/description.ts'
 import { clientHeapBytesMax } from '../../../base/protocol/long-arguments.ts'
 import type { Reply } from '../../../base/protocol/reply.ts'
@@ -299,7 +300,7 @@ export interface ServerView {
   readonly plainPaths?: (() => PlainPlaces) | undefined
   /** Returns undefined if the server has no console. The URL may have a secret, so it must not be logged. */
   readonly consoleUrl?: (() => string | undefined) | undefined
-  readonly clients: ReadonlyMap<number, Caller>
+  readonly clients: ReadonlyRegistry<Caller>
   readonly commands: ReadonlyMap<string, CommandDescription>
   readonly broker: Broker
   readonly activity: Activity

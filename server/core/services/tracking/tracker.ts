@@ -5,6 +5,7 @@
 
 import { noop, textOf } from '../../../../lib/internal/base.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
+import type { ReadonlyRegistry } from '../../../base/net/registry.ts'
 import { argument, keysOf, wordOf } from '../../../base/protocol/description.ts'
 import { arrayReply, integerReply, missing, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
 import { ownCopies } from '../../../base/protocol/request.ts'
@@ -29,7 +30,7 @@ interface Caller extends Subscriber, Pick<ObservedClient, 'transaction'> {
   tracking: Tracker | undefined
   readonly version: 2 | 3
   readonly link: { readonly hasEnded: boolean }
-  readonly server: { readonly trackingTable: TrackingTable; readonly clients: ReadonlyMap<number, Caller> }
+  readonly server: { readonly trackingTable: TrackingTable; readonly clients: ReadonlyRegistry<Caller> }
 }
 
 /** Passes the requests of each client to its tracker. */

@@ -1,7 +1,6 @@
 // PageConnection: a connection of the console to its own server (http/clients.ts). It cuts long replies.
 import type { IncomingMessage } from 'node:http'
 import type { Connection } from '../../../base/net/connection.ts'
-import type { MemorySocket } from '../../../base/net/memory-socket.ts'
 import { ReplyParser, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../../../base/protocol/resp-requests.ts'
 import type { Identity } from '../../../core/auth/users.ts'
@@ -19,7 +18,7 @@ export type Connect = (events: ConnectionEvents) => PageConnection
 const replyBytesMax = 2 ** 20
 
 export class PageConnection {
-  readonly #socket: MemorySocket
+  readonly #socket: Connection
   readonly #events: ConnectionEvents
   readonly #parser = new ReplyParser({ itemsMax: 2 ** 33 }, true)
   #serverEnd: Connection | undefined
@@ -33,7 +32,7 @@ export class PageConnection {
     this.#socket = socket
     this.#events = events
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
-    socket.on('error', () => {})
+    socket.on('end', () => socket.destroy())
     socket.on('close', () => events.onClose())
   }
 
