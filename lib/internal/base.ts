@@ -51,6 +51,7 @@ export { availableMemoryBytes, fileTextOf, freedBytesMin } from '../base/memory.
 export { nearest } from '../base/nearest.ts'
 export { PassDriver } from '../base/pass-driver.ts'
 export { networkFault, permissionFault } from '../base/permissions.ts'
+export { type ReadonlyRegistry, Registry } from '../base/registry.ts'
 export { rest, type Wake } from '../base/rest.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
 export { checkNoneUpdating, checkNotUpdating, runningUpdates } from '../base/running-updates.ts'

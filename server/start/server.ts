@@ -3,6 +3,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { Socket } from 'node:net'
+import { Registry } from '../../lib/internal/base.ts'
 import { version } from '../base/config/version.ts'
 import { bareHost } from '../base/net/addresses.ts'
 import { type ServerClock, systemClock } from '../base/net/clock.ts'
@@ -18,7 +19,6 @@ import {
 import { keepAliveSecondsMax } from '../base/net/keep-alive.ts'
 import { NodeListener } from '../base/net/node-listener.ts'
 import { Reactor } from '../base/net/reactor.ts'
-import { Registry } from '../base/net/registry.ts'
 import { listenOnSocket, type SocketListener, type SocketOptions } from '../base/net/socket-file.ts'
 import { TlsAcceptor, type TlsOptions } from '../base/net/tls.ts'
 import { errorReply } from '../base/protocol/reply.ts'

@@ -3,7 +3,7 @@
 // disconnected, which is the only way to tell them that they have missed a message.
 
 import { randomUUID } from 'node:crypto'
-import type { ReadonlyRegistry } from '../../base/net/registry.ts'
+import type { ReadonlyRegistry } from '../../../lib/internal/base.ts'
 import { ClusterPorts } from '../../base/topology/cluster-ports.ts'
 import type { Trouble } from '../../base/topology/condition.ts'
 import { assessCluster } from '../../base/topology/health/assessment.ts'

@@ -14,8 +14,8 @@
 // A client that pauses its calls before it asks may close its connections later than any hold lasts. Such a client is told
 // only when all of its requests are answered, also those that a hold has kept waiting.
 
+import type { ReadonlyRegistry } from '../../../lib/internal/base.ts'
 import { sleep, WakeSignal } from '../../../lib/internal/base.ts'
-import type { ReadonlyRegistry } from '../../base/net/registry.ts'
 import { type ClusterView, leads } from '../../base/topology/view.ts'
 import type { Caller } from '../../core/commands/base/caller.ts'
 import { listensToSentinels } from '../../core/commands/cluster/sentinel.ts'

@@ -11,8 +11,7 @@
 // 6. A login replaces the imported hash of its password (password.ts) without waiting for that write. If the write fails,
 //    as on a follower or a full disk, the imported hash stays valid.
 
-import { features, supports } from '../../../lib/internal/base.ts'
-import { Registry } from '../../base/net/registry.ts'
+import { features, Registry, supports } from '../../../lib/internal/base.ts'
 import type { CommandTable } from '../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { needsClusterVersion } from '../store/cluster-version.ts'

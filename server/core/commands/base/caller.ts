@@ -1,7 +1,7 @@
 // Caller: the client whose requests are executed, with its user and the settings that its commands have made. ServerView
 // is the part of the server that commands may use. The types refer to each other, so they share one file.
 import type { Stats } from '../../../../lib/index.ts'
-import type { ReadonlyRegistry } from '../../../base/net/registry.ts'
+import type { ReadonlyRegistry } from '../../../../lib/internal/base.ts'
 import type { CommandDescription, CommandRequest } from '../../../base/protocol/description.ts'
 import { clientHeapBytesMax } from '../../../base/protocol/long-arguments.ts'
 import type { Reply } from '../../../base/protocol/reply.ts'

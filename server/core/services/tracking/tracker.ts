@@ -3,9 +3,9 @@
 // A key is remembered when its request is admitted, so no change after the read can be missed. If the key changes before
 // the reply is written, its invalidation waits until then. Otherwise the client would cache the reply for ever.
 
+import type { ReadonlyRegistry } from '../../../../lib/internal/base.ts'
 import { noop, textOf } from '../../../../lib/internal/base.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
-import type { ReadonlyRegistry } from '../../../base/net/registry.ts'
 import { argument, keysOf, wordOf } from '../../../base/protocol/description.ts'
 import { arrayReply, integerReply, missing, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
 import { ownCopies } from '../../../base/protocol/request.ts'

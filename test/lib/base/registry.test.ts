@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Registry } from '../../../../server/base/net/registry.ts'
+import { Registry } from '../../../lib/base/registry.ts'
 
 test('a registry keeps the order of its values, also while they come and go during a loop', () => {
   const registry = new Registry<string>()
