@@ -1,14 +1,28 @@
-// ServerTarget: an import writes to a server over one connection, with many requests unanswered at a time.
+// ServerTarget: an import writes to a server over one connection, with many requests unanswered at a time. A collection
+// replaces its key in a transaction. A server writes a batch for each transaction, so short entries share one.
 import { setImmediate } from 'node:timers/promises'
 import { type AnyElement, type HashField, itemsOf } from '../../../../lib/internal/collections.ts'
-import { ReplyError } from '../../../base/protocol/resp-replies.ts'
+import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../../base/protocol/resp-requests.ts'
-import { type Part, scoreText } from '../../../tooling/connection/collections.ts'
+import { bytesOfPart, type Part, scoreText } from '../../../tooling/connection/collections.ts'
+import { itemsIn } from '../../../tooling/connection/replies.ts'
 import { isReplyError, replyError, type Wire } from '../../../tooling/connection/wire.ts'
-import { type FileEntry, type FileLibrary, isLastPart } from '../entry.ts'
+import { type FileEntry, type FileLibrary, isFirstPart, isLastPart } from '../entry.ts'
 import { type Item, isCommand, isEntry } from '../read.ts'
 import { isSelect } from '../read-redis.ts'
 import { type Failure, loadOf, type Target } from './target.ts'
+
+/** Short entries that share a transaction. */
+interface Group {
+  readonly database: number
+  readonly entries: FileEntry[]
+  bytes: number
+}
+
+/** Other clients wait for a transaction, and no limit of a server refuses one of this size. */
+const groupMax = { entries: 64, bytes: 32 * 2 ** 10 } as const
+/** An element counts with this many further bytes, because it is work even if it is empty. */
+const elementBytes = 64
 
 export class ServerTarget implements Target {
   stored = 0
@@ -18,6 +32,9 @@ export class ServerTarget implements Target {
   #last: Promise<void> = Promise.resolve()
   /** Whether the next item may be sent only if the last one has succeeded. */
   #isDecisive = false
+  #unsent: Group | undefined
+  /** The first failure, if it is the refusal of a whole group. */
+  #refused: Group | undefined
 
   /** `database`: the one that the connection has selected. */
   constructor(wire: Wire, database = 0) {
@@ -35,6 +52,8 @@ export class ServerTarget implements Target {
     this.#database = database
     // If SELECT fails, the requests after it would write to the wrong database.
     this.#isDecisive = selects || (isCommand(item) ? isSelect(item) : !isEntry(item))
+    if (!selects && isEntry(item) && this.#joinsGroup(item)) return
+    this.#sendGroup()
     const sent = selects ? this.#wire.call('SELECT', database).then(() => this.#request(item)) : this.#request(item)
     this.#last = sent.then(
       () => {
@@ -48,8 +67,63 @@ export class ServerTarget implements Target {
 
   /** Replies come in order, so the last one suffices. Earlier ones may need a few more steps until they are counted. */
   async drain(): Promise<void> {
+    this.#sendGroup()
     await this.#last
     await setImmediate()
+    if (this.#refused !== undefined) await this.#findReason(this.#refused)
+  }
+
+  /** Only a collection begins a group, because a string is faster outside of a transaction. */
+  #joinsGroup(entry: FileEntry): boolean {
+    const { key, value, part } = entry
+    if (part === undefined ? this.#unsent === undefined : !(isFirstPart(entry) && isLastPart(entry))) return false
+    const bytes = key.length + value.length + (part ? bytesOfPart(part) + elementBytes * part.elements.length : 0)
+    if (bytes > groupMax.bytes) return false
+    // The next entry of the input may take any time.
+    if (this.#unsent === undefined) void setImmediate().then(() => this.#sendGroup())
+    this.#unsent ??= { database: this.#database, entries: [], bytes: 0 }
+    const group = this.#unsent
+    group.bytes += bytes
+    if (group.entries.push(entry) >= groupMax.entries || group.bytes >= groupMax.bytes) this.#sendGroup()
+    return true
+  }
+
+  #sendGroup(): void {
+    const group = this.#unsent
+    if (group === undefined) return
+    this.#unsent = undefined
+    const { entries } = group
+    const requests = entries.map(requestsOf)
+    this.#last = this.#transact(requests.flat()).then(
+      (replies) => {
+        for (const [i, item] of entries.entries()) {
+          const error = refusalIn(replies.splice(0, requests[i]?.length))
+          if (error === undefined) this.stored++
+          else this.failure ??= { item, error }
+        }
+      },
+      (error: unknown) => {
+        if (this.failure === undefined && entries.length > 1 && isReplyError(error)) this.#refused = group
+        this.failure ??= { item: entries[0] as FileEntry, error }
+      }
+    )
+  }
+
+  /**
+   * Stores the entries of a refused group one by one, up to the one that is refused again. If none is, the failure stays,
+   * because they may have replaced later entries.
+   */
+  async #findReason({ database, entries }: Group): Promise<void> {
+    let item = entries[0] as FileEntry
+    try {
+      if (database !== this.#database) await this.#wire.call('SELECT', database)
+      for (item of entries) {
+        await this.#store(item)
+        this.stored++
+      }
+    } catch (error) {
+      this.failure = { item, error }
+    }
   }
 
   #request(item: Item): Promise<unknown> {
@@ -62,12 +136,27 @@ export class ServerTarget implements Target {
 
   #store(entry: FileEntry): Promise<unknown> {
     if (entry.part === undefined) return this.#wire.request(setOf(entry))
-    const all = entry.part.offset === 0 ? [['MULTI'], ...requestsOf(entry), ['EXEC']] : requestsOf(entry)
-    return Promise.all(all.map((words) => this.#wire.request(words))).then((replies) => {
-      const refusal = replies.flat().find((reply) => reply instanceof ReplyError)
-      if (refusal !== undefined) throw replyError(refusal)
+    const requests = requestsOf(entry)
+    if (!isFirstPart(entry)) return this.#requestAll(requests)
+    return this.#transact(requests).then((replies) => {
+      const error = refusalIn(replies)
+      if (error !== undefined) throw error
     })
   }
+
+  /** Resolves with a reply for each request. */
+  #transact(requests: readonly WriteRequest[]): Promise<ReplyValue[]> {
+    return this.#requestAll([['MULTI'], ...requests, ['EXEC']]).then((replies) => [...itemsIn(replies.at(-1))])
+  }
+
+  #requestAll(requests: readonly WriteRequest[]): Promise<ReplyValue[]> {
+    return Promise.all(requests.map((words) => this.#wire.request(words)))
+  }
+}
+
+export function refusalIn(replies: readonly ReplyValue[]): Error | undefined {
+  const refusal = replies.find((reply) => reply instanceof ReplyError)
+  return refusal && replyError(refusal)
 }
 
 export async function loadLibrary(wires: readonly Wire[], { code, onRefused }: FileLibrary): Promise<void> {

@@ -19,7 +19,7 @@ import { replyError } from '../../../tooling/connection/wire.ts'
 import { isLastPart } from '../entry.ts'
 import { type Item, isCommand, isEntry } from '../read.ts'
 import { commandsBySlot, isSelect } from '../read-redis.ts'
-import { loadLibrary, requestsOf, type WriteRequest } from './server.ts'
+import { loadLibrary, refusalIn, requestsOf, type WriteRequest } from './server.ts'
 import type { Failure, Target } from './target.ts'
 
 interface Write {
@@ -148,9 +148,8 @@ export class ShardsTarget implements Target {
         const replies = requests.length === 1 ? [] : itemsIn(reply)
         let next = 0
         for (const write of writes) {
-          const refusal = replies.slice(next, next + write.requests.length).find((one) => one instanceof ReplyError)
+          this.#end(write, refusalIn(replies.slice(next, next + write.requests.length)))
           next += write.requests.length
-          this.#end(write, refusal && replyError(refusal))
         }
       } catch (caught) {
         const error = caught as ClientError
