@@ -89,7 +89,8 @@ export class ChangeFeed<Key = string, Value = string> {
   readonly #changes: AsyncGenerator<Change<Key, Value> | Failure, undefined>
   readonly #ending = new AbortController()
   #merged: MergedFeed | undefined
-  #point: ResumePoint | undefined
+  /** The token of a change stays as the server has sent it, because few are asked for. */
+  #passed: ResumePoint | Buffer | undefined
   #error: ClientError | undefined
 
   /** @internal */
@@ -97,7 +98,7 @@ export class ChangeFeed<Key = string, Value = string> {
     const { since = 'now', follow = true, signal, timeoutMs = settings.timeoutMs } = options
     const { keyEncoding = settings.keyEncoding, valueEncoding = settings.valueEncoding } = options
     checkEncodings(keyEncoding, valueEncoding)
-    this.#point = resumePointOf(since)
+    this.#passed = resumePointOf(since)
     if (since !== 'now' && since !== 'start' && this.#point === undefined && !isOfShards(since)) {
       throw invalid(`since must be 'start', 'now', a sequence or the token of a feed, not ${String(since)}.`)
     }
@@ -150,8 +151,12 @@ export class ChangeFeed<Key = string, Value = string> {
     return value
   }
 
-  #shows([type]: readonly ReplyValue[]): boolean {
-    return this.#showsCollections || type !== 'collection'
+  get #point(): ResumePoint | undefined {
+    return Buffer.isBuffer(this.#passed) ? pointOf(this.#passed) : this.#passed
+  }
+
+  #shows(fields: readonly ReplyValue[]): boolean {
+    return this.#showsCollections || fields[0] !== 'collection'
   }
 
   #mergedFrom(since: string | ResumePoint): MergedFeed | undefined {
@@ -166,7 +171,9 @@ export class ChangeFeed<Key = string, Value = string> {
     const { signal } = this.#ending
     try {
       const now = await first
-      if (this.#merged === undefined) yield* this.#readGroup(now, since)
+      // Each asynchronous generator that a change passes costs about as much as decoding it.
+      if (this.#merged === undefined)
+        for await (const page of this.#readGroup(now, since)) for (const item of page) yield item
       for await (const { fields, covers, pass } of this.#merged?.read() ?? []) {
         const item = itemOf(fields, this.#settings, true) as Change<Key, Value> | Failure
         if (!('error' in item)) pass()
@@ -183,8 +190,11 @@ export class ChangeFeed<Key = string, Value = string> {
   }
 
   /** It ends early if the group turns out to be a shard. */
-  async *#readGroup(now: number, since: string | number): AsyncGenerator<Change<Key, Value> | Failure, undefined> {
-    const { signal, follows } = this.#request
+  async *#readGroup(
+    now: number,
+    since: string | number
+  ): AsyncGenerator<Iterable<Change<Key, Value> | Failure>, undefined> {
+    const { follows } = this.#request
     const pages = new ChangePages(this.#settings, this.#request)
     try {
       if (isOfShards(since)) {
@@ -194,30 +204,13 @@ export class ChangeFeed<Key = string, Value = string> {
           'The token is that of a sharded cluster, and this server belongs to none.'
         )
       }
-      if (since === 'now') this.#point = barePoint(now)
+      if (since === 'now') this.#passed = barePoint(now)
       const last = follows ? Number.POSITIVE_INFINITY : now
       // The first page is read even if it cannot have changes, because its reply checks or names the lineage.
       do {
         // `varve shards check` reports a sequence that the program has given.
         const isGiven = since !== 'now' && since !== 'start' && this.#point?.line === unnamed
-        const [, items, token] = listOf(await pages.read(isGiven ? this.#point?.sequence : this.#point))
-        let end = pointOf(token)
-        for (const fields of listOf(items).map(listOf)) {
-          signal.throwIfAborted()
-          const point = pointOf(fields.at(-1))
-          if (point.sequence > last) {
-            end = point
-            break
-          }
-          const item = itemOf(fields, this.#settings) as Change<Key, Value> | Failure
-          if (!('error' in item)) this.#point = point
-          if (this.#shows(fields)) yield item
-          signal.throwIfAborted()
-          this.#point = point
-        }
-        if ((this.#point?.sequence ?? -1) < last || this.#point?.line === unnamed) {
-          this.#point = { ...end, sequence: Math.min(end.sequence, last) }
-        }
+        yield this.#readPage(listOf(await pages.read(isGiven ? this.#point?.sequence : this.#point)), last)
       } while ((this.#point as ResumePoint).sequence < last)
     } catch (error) {
       if ((error as ClientError).reply === 'CROSSSLOT') this.#merged = this.#mergedFrom(this.#point ?? String(since))
@@ -226,6 +219,28 @@ export class ChangeFeed<Key = string, Value = string> {
       pages.close()
     }
     return undefined
+  }
+
+  /** Yields the changes of a page up to the sequence `last`, and moves the position past each. */
+  *#readPage([, items, token]: readonly ReplyValue[], last: number): Generator<Change<Key, Value> | Failure, void> {
+    const { signal } = this.#request
+    let end = pointOf(token)
+    for (const fields of listOf(items).map(listOf)) {
+      signal.throwIfAborted()
+      const passed = bytesOrNone(fields.at(-1))
+      if (numberOf(fields[1]) > last) {
+        end = pointOf(passed)
+        break
+      }
+      const item = itemOf(fields, this.#settings) as Change<Key, Value> | Failure
+      if (!('error' in item)) this.#passed = passed
+      if (this.#shows(fields)) yield item
+      signal.throwIfAborted()
+      this.#passed = passed
+    }
+    const point = this.#point
+    if ((point?.sequence ?? -1) < last || point?.line === unnamed)
+      this.#passed = { ...end, sequence: Math.min(end.sequence, last) }
   }
 
   /** The request does not count as a read, so it keeps its place before the client's later writes. */

@@ -92,6 +92,7 @@ interface Aggregate {
 }
 
 const zero = 0x30
+const minus = 0x2d
 const code = (character: string): number => character.charCodeAt(0)
 const types = {
   simple: code('+'),
@@ -227,7 +228,7 @@ export class ReplyParser {
         this.#beginAggregate(type, this.#count(chunk, from, end, this.#limits.itemsMax))
         return
       case types.integer:
-        this.#add(this.#integer(chunk.latin1Slice(from, end)))
+        this.#add(digitsIn(chunk, from, end) ?? this.#integer(chunk.latin1Slice(from, end)))
         return
       default:
         this.#add(this.#text(type, isOk(chunk, from, end) ? 'OK' : chunk.toString('utf8', from, end)))
@@ -303,11 +304,8 @@ export class ReplyParser {
   }
 
   #count(chunk: Buffer, from: number, end: number, max: number): number {
-    const digit = (chunk[from] as number) - zero
-    if (end - from === 1 && digit >= 0 && digit <= Math.min(9, max)) return digit
-    const text = end - from > 16 ? '' : chunk.latin1Slice(from, end)
-    const count = /^(-1|\d+)$/.test(text) ? Number(text) : max + 1
-    if (count > max) throw this.#break('a length or count is none, or over its limit')
+    const count = digitsIn(chunk, from, end)
+    if (count === undefined || count > max) throw this.#break('a length or count is none, or over its limit')
     return count
   }
 
@@ -341,6 +339,19 @@ function lineFeedIn(chunk: Buffer, from: number): number {
   const end = Math.min(from + 8, chunk.length)
   for (let at = from; at < end; at++) if (chunk[at] === lineFeed) return at
   return chunk.indexOf(lineFeed, end)
+}
+
+/** The number of a text that is -1 or has up to 15 digits. Most are, and they need no string. */
+function digitsIn(chunk: Buffer, from: number, end: number): number | undefined {
+  if (end === from || end - from > 15) return undefined
+  if (chunk[from] === minus) return end - from === 2 && chunk[from + 1] === zero + 1 ? -1 : undefined
+  let number = 0
+  for (let at = from; at < end; at++) {
+    const digit = (chunk[at] as number) - zero
+    if (digit < 0 || digit > 9) return undefined
+    number = 10 * number + digit
+  }
+  return number
 }
 
 const isOk = (chunk: Buffer, from: number, end: number): boolean =>

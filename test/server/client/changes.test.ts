@@ -4,6 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { restore } from '../../../lib/index.ts'
 import { type Effective, parseConfig } from '../../../server/base/config/load.ts'
 import { storedOptionsOf } from '../../../server/base/config/stored-options.ts'
+import { errorReply } from '../../../server/base/protocol/reply.ts'
 import { type Change, Client } from '../../../server/client/index.ts'
 import { changes as changesCommand } from '../../../server/core/commands/keys/changes.ts'
 import type { Position } from '../../../server/core/store/change-log.ts'
@@ -312,3 +313,50 @@ test.each([0, 1, 2])(
     for (let i = 0; i < 5; i++) expect(await all(client.changes(past))).toMatchObject([{ key: 'a' }, { key: 'b' }])
   }
 )
+
+/** A feed that has returned the first change of its second page, after the server has answered its third request. */
+async function feedBehind(count: number, third: 'answered' | 'refused') {
+  const { client, view } = await start()
+  await client.batch(puts(count))
+  const command = view.commands.get(changesCommand.name) as Required<typeof changesCommand>
+  const { serve } = command
+  let answered = 0
+  const spy = vi.spyOn(command, 'serve').mockImplementation(async (...given) => {
+    const reply = answered === 2 && third === 'refused' ? errorReply('not now') : await serve(...given)
+    answered++
+    return reply
+  })
+  const feed = client.changes({ since: 'start' })
+  atEnd(async () => spy.mockRestore())
+  const take = async (length: number) =>
+    (await Promise.all(Array.from({ length }, () => feed.next()))).map((one) => one && 'key' in one && one.key)
+  await take(64)
+  expect(spy).toHaveBeenCalledTimes(1)
+  await take(1)
+  await expect.poll(() => answered).toBe(3)
+  return { client, feed, spy, take }
+}
+
+const keysOf = (count: number) => puts(count).map(({ key }) => key)
+
+test('a feed that is behind holds one further page, and its token stays at the last change that it has returned', async () => {
+  const { client, feed, spy, take } = await feedBehind(2_100, 'answered')
+  const { token } = feed
+  expect(await take(999)).toEqual(keysOf(1_064).slice(65))
+  expect(spy).toHaveBeenCalledTimes(3)
+  expect(await take(1_036)).toEqual(keysOf(2_100).slice(1_064))
+  expect(spy).toHaveBeenCalledTimes(4)
+  using resumed = client.changes({ since: token })
+  expect(await resumed.next()).toMatchObject({ key: 'k65' })
+})
+
+test('a page that was refused ahead of its time is asked for again', async () => {
+  const { take } = await feedBehind(1_100, 'refused')
+  expect(await take(1_035)).toEqual(keysOf(1_100).slice(65))
+})
+
+test('a feed has the writes after a page that it has read ahead without changes', async () => {
+  const { client, take } = await feedBehind(200, 'answered')
+  await client.put('later', '')
+  expect(await take(136)).toEqual([...keysOf(200).slice(65), 'later'])
+})

@@ -4,7 +4,14 @@
 
 import { barePoint, noBytes, type ResumePoint, rangeOfPrefix, resumePointOf } from '../../../../lib/internal/base.ts'
 import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
-import { arrayReply, errorReply, integerReply, type Reply, valueReply } from '../../../base/protocol/reply.ts'
+import {
+  arrayReply,
+  errorReply,
+  integerReply,
+  latin1Value,
+  type Reply,
+  valueReply
+} from '../../../base/protocol/reply.ts'
 import type { MoveMarker } from '../../../base/topology/shards/moves.ts'
 import { slotsText } from '../../../base/topology/shards/slot-set.ts'
 import { canAccessRange, NotGranted } from '../../auth/access.ts'
@@ -70,13 +77,13 @@ async function run(caller: Caller, options: Options): Promise<Reply> {
   const now = await log.now()
   const page = await nextPage(log, now, caller, options)
   if (!options.withMoves && caller.server.store.shard?.ownership !== undefined) return onlyWith('WITHMOVES')
-  const tokenOf = (sequence: number): Reply[] =>
-    options.withTokens ? [valueReply(Buffer.from(log.tokenAt(sequence)))] : []
+  const withToken = (fields: Reply[], sequence: number): Reply => {
+    if (options.withTokens) fields.push(latin1Value(log.tokenAt(sequence)))
+    return arrayReply(fields)
+  }
   const isImporting = caller.server.activity.importGuard.phase !== undefined
-  const items = page.changes.map((change) =>
-    arrayReply([...fieldsOf(change, isImporting), ...tokenOf(change.sequence)])
-  )
-  return arrayReply([integerReply(page.position), arrayReply(items), ...tokenOf(page.position)])
+  const items = page.changes.map((change) => withToken(fieldsOf(change, isImporting), change.sequence))
+  return withToken([integerReply(page.position), arrayReply(items)], page.position)
 }
 
 /** Without BLOCK, a page without changes reaches at least to `now`. */
