@@ -3,6 +3,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { Socket } from 'node:net'
+import { Registry } from '../../lib/internal/base.ts'
 import { version } from '../base/config/version.ts'
 import { bareHost } from '../base/net/addresses.ts'
 import { type ServerClock, systemClock } from '../base/net/clock.ts'
@@ -143,8 +144,8 @@ export class Server {
   readonly #onFull: ServerOptions['onFull']
   #reportedFullMs = Number.NEGATIVE_INFINITY
   readonly #onFault: (error: unknown) => void
-  readonly #connections = new Map<number, ClientConnection>()
-  readonly #callers = new Map<number, Caller>()
+  readonly #connections = new Registry<ClientConnection>()
+  readonly #callers = new Registry<Caller>()
   readonly #view: ServerView
   readonly #users: Users
   readonly #memory: Memory
@@ -332,7 +333,7 @@ export class Server {
 
   /** Checks the time limits of all connections; cheaper than a timer for each. */
   #tick(): void {
-    this.#tickConnections([...this.#connections.keys()], 0)
+    this.#tickConnections(this.#connections.ids(), 0)
     this.#clusterClients?.tick()
     this.#activity.tick()
     this.#view.waits.plan()
@@ -466,9 +467,12 @@ export class Server {
       onLimit: this.#onLimit,
       onFault: this.#onFault
     })
-    this.#connections.set(id, connection)
-    this.#callers.set(id, connection.caller)
-    void connection.closed.then(() => this.#connections.delete(id) && this.#callers.delete(id))
+    this.#connections.add(id, connection)
+    this.#callers.add(id, connection.caller)
+    void connection.closed.then(() => {
+      this.#connections.delete(id)
+      this.#callers.delete(id)
+    })
     return connection.caller
   }
 

@@ -14,6 +14,7 @@
 // A client that pauses its calls before it asks may close its connections later than any hold lasts. Such a client is told
 // only when all of its requests are answered, also those that a hold has kept waiting.
 
+import type { ReadonlyRegistry } from '../../../lib/internal/base.ts'
 import { sleep, WakeSignal } from '../../../lib/internal/base.ts'
 import { type ClusterView, leads } from '../../base/topology/view.ts'
 import type { Caller } from '../../core/commands/base/caller.ts'
@@ -22,7 +23,7 @@ import type { ClientConnection } from '../../core/connection/client-connection.t
 
 export interface HoldContext {
   readonly view: ClusterView
-  readonly connections: ReadonlyMap<number, ClientConnection>
+  readonly connections: ReadonlyRegistry<ClientConnection>
   readonly nowMs: () => number
   readonly after: (ms: number, call: () => void) => () => void
 }

@@ -3,6 +3,7 @@
 // A key is remembered when its request is admitted, so no change after the read can be missed. If the key changes before
 // the reply is written, its invalidation waits until then. Otherwise the client would cache the reply for ever.
 
+import type { ReadonlyRegistry } from '../../../../lib/internal/base.ts'
 import { noop, textOf } from '../../../../lib/internal/base.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { argument, keysOf, wordOf } from '../../../base/protocol/description.ts'
@@ -29,7 +30,7 @@ interface Caller extends Subscriber, Pick<ObservedClient, 'transaction'> {
   tracking: Tracker | undefined
   readonly version: 2 | 3
   readonly link: { readonly hasEnded: boolean }
-  readonly server: { readonly trackingTable: TrackingTable; readonly clients: ReadonlyMap<number, Caller> }
+  readonly server: { readonly trackingTable: TrackingTable; readonly clients: ReadonlyRegistry<Caller> }
 }
 
 /** Passes the requests of each client to its tracker. */
