@@ -28,8 +28,9 @@ export function startArchiver(
   const source = { ...copySourceOf(components), clock: local.dates.now }
   components.time.onRecord = local.dates.noteRecord
   const keyring = new Keyring({ storageKey: components.settings.encryptionKey })
-  const { closeDeadline } = components
+  const { closeDeadline, activation } = components
   const admission = new Admission(components)
-  components.archiver = new Archiver({ settings, bucketAt, local, admission, source, keyring, closeDeadline, emit })
+  const context = { settings, bucketAt, local, admission, source, keyring, closeDeadline, activation, emit }
+  components.archiver = new Archiver(context)
   components.log.onFlush = components.archiver.noteFlush
 }

@@ -113,14 +113,16 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
 
 // Records in the manifest up to which index the log is on disk. If a later open finds a shorter log, it is damaged,
 // even if it looks complete.
-async function recordSyncedIndex({ provableIndex, tree, installer }: Components, manifest: Manifest): Promise<void> {
+async function recordSyncedIndex(components: Components, manifest: Manifest): Promise<void> {
+  const { provableIndex, tree, installer, archiver } = components
+  const archiveMark = archiver?.newMark
   const syncedIndex = provableIndex()
   manifest.preferShort()
   try {
     await installer.resumeAfterFullDisk()
-    if (syncedIndex === tree.version.syncedIndex) return
+    if (syncedIndex === tree.version.syncedIndex && archiveMark === undefined) return
     await manifest.append(
-      () => ({ add: [], remove: [], syncedIndex }),
+      () => ({ add: [], remove: [], syncedIndex, archiveMark }),
       () => undefined
     )
   } catch (error) {

@@ -1,7 +1,7 @@
 // The public types that describe an archive. Its options are in options/archive.ts.
 
 /**
- * - 'starting': the bucket has not answered yet, or a base backup that the log needs is not complete.
+ * - 'starting': the bucket has not been asked or has not answered yet, or a base backup that the log needs is not complete.
  * - 'ok': the last upload has succeeded, and the last audit has found all that a restore needs.
  * - 'failing': the last upload has failed and is tried again, the archive is damaged and gets a new base backup,
  *   another copy of the directory claims it, or it is encrypted and this database has no key.

@@ -5,7 +5,7 @@
 //   5d3c9f10 {"format":5,"add":[],"flushed":{"index":0,"term":0,"timeMs":0,"sequence":0},"syncedIndex":0,"nextNumber":1}
 //
 // It also has the stored `options` and the `lineage`. Versions up to 0.2.0 ignore both, and leave them out of the
-// manifests that they write. Versions up to 0.8.0 do the same with `timeAnchor`.
+// manifests that they write. Versions up to 0.8.0 do the same with `timeAnchor` and `archiveMark`.
 //
 // CURRENT names the current manifest. Each open writes a new manifest: create → write → sync → CURRENT.tmp → sync →
 // rename → sync the directory. An invalid last line is a torn append and is ignored; any other invalid line is damage.
@@ -48,7 +48,7 @@ export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'
   readonly keyLast: string
 }
 
-interface EditLine extends Pick<VersionEdit, 'options' | 'lineage' | 'timeAnchor'> {
+interface EditLine extends Pick<VersionEdit, 'options' | 'lineage' | 'timeAnchor' | 'archiveMark'> {
   /** 'encrypted' is that of a key line, which an encrypted disk does not show. */
   readonly format?: number | 'encrypted'
   readonly add?: readonly TableLine[]
@@ -96,7 +96,8 @@ function encodeEdit(edit: VersionEdit, format?: number): Pausing<Buffer> {
     ...(edit.member === undefined ? {} : { member: edit.member }),
     options: edit.options,
     lineage: edit.lineage,
-    timeAnchor: edit.timeAnchor
+    timeAnchor: edit.timeAnchor,
+    archiveMark: edit.archiveMark
   }
   return encodeListLine(line, 'add', edit.add, lineOfTable)
 }
@@ -125,6 +126,7 @@ function editOf({ line, add }: DecodedLine): VersionEdit {
     options: line.options,
     lineage: line.lineage,
     timeAnchor: line.timeAnchor,
+    archiveMark: line.archiveMark,
     dataFormat: dataFormatOf(Number(line.format))
   }
 }
@@ -234,14 +236,14 @@ export const encodeState = (version: Version, nextNumber: number): Buffer =>
   atOnce(encodeStateSteps(version, nextNumber))
 
 export function* encodeStateSteps(version: Version, nextNumber: number): Pausing<Buffer> {
-  const { levels, flushed, syncedIndex, member, options, lineage, timeAnchor } = version
+  const { levels, flushed, syncedIndex, member, options, lineage, timeAnchor, archiveMark } = version
   const add: PlacedTable[] = []
   for (const [level, tables] of levels.entries()) {
     for (const table of tables) if (add.push({ level, table }) % (8 * tablesPerStep) === 0) yield
   }
   const of = member === undefined ? {} : { member }
   return yield* encodeEdit(
-    { add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage, timeAnchor },
+    { add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage, timeAnchor, archiveMark },
     version.dataFormat ?? firstFormat
   )
 }

@@ -124,6 +124,7 @@ export interface VersionEdit {
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
   readonly timeAnchor?: TimeAnchor | undefined
+  readonly archiveMark?: string | undefined
   readonly dataFormat?: DataFormat | undefined
 }
 
@@ -135,6 +136,8 @@ export interface Version {
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
   readonly timeAnchor?: TimeAnchor | undefined
+  /** @see backup/archive/writer/mark.ts */
+  readonly archiveMark?: string | undefined
   /** Missing means 1. */
   readonly dataFormat?: DataFormat | undefined
 }
@@ -314,6 +317,7 @@ function withState(version: Version, edit: VersionEdit, levels: Levels): Version
     options: edit.options === undefined ? version.options : changedOptions(version.options, edit.options),
     lineage: edit.lineage ?? version.lineage,
     timeAnchor: edit.timeAnchor ?? version.timeAnchor,
+    archiveMark: edit.archiveMark ?? version.archiveMark,
     dataFormat: laterFormat(version.dataFormat, edit.dataFormat)
   }
 }

@@ -1,6 +1,8 @@
 // Archiver: the background work of a database with an archive. In rounds, it uploads the log (uploader.ts), audits the
 // archive (audit.ts), and starts the base backups that are due (bases.ts). It repeats failed work, and reports its state.
 // Its pauses do not keep the process alive, but a program that ends by itself waits for the last upload.
+//
+// If the mark (mark.ts) shows that the archive lacks nothing, the first round waits for the activation of the database.
 
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import { onBeforeExit } from '../../../base/before-exit.ts'
@@ -24,6 +26,7 @@ import type { Admission } from './admission.ts'
 import { type BaseRequest, Bases } from './bases.ts'
 import { nextMsOf } from './fence.ts'
 import type { LocalLog } from './local-log.ts'
+import { markOf, noMark } from './mark.ts'
 import { Uploader } from './uploader.ts'
 import { disputedArchive } from './writers.ts'
 
@@ -36,6 +39,7 @@ export interface ArchiverContext {
   /** Has the key of the database, if there is one. */
   readonly keyring: Keyring
   readonly closeDeadline: CloseDeadline
+  readonly activation: { activate(): void; whenActive(start: () => void): void }
   readonly emit: Emit
 }
 
@@ -89,13 +93,15 @@ const exiting = Symbol('exiting')
 export class Archiver {
   readonly #context: ArchiverContext
   readonly #openedIndex: number
+  readonly #wasMarked: boolean
   #place: Place
   #cluster: ArchivingCluster | undefined
   #urlOf: (() => Promise<string>) | undefined
   #checkPlainStart: PlainStartCheck | undefined
   readonly #wakeSignal = new WakeSignal()
   readonly #waiters = new Set<Waiter>()
-  readonly #running: Promise<void>
+  /** Undefined before the first round. */
+  #running: Promise<void> | undefined
   /** Aborted when the role changes, and at the end. */
   #role = new AbortController()
   #isLeading: boolean
@@ -124,8 +130,44 @@ export class Archiver {
     this.#openedIndex = context.local.end.index
     this.#isLeading = !context.local.isMember
     this.#place = this.#placeAt(context.settings.url)
-    this.#running = this.#run()
-    if (!context.local.isMember) this.#stopWatchingExit = onBeforeExit(() => void this.#uploadAtExit())
+    const { local, activation } = context
+    this.#wasMarked = !local.isMember && local.version.archiveMark === this.#mark
+    if (this.#wasMarked) {
+      this.#place.uploader.noteMarked(local.end)
+      activation.whenActive(() => this.#start())
+    } else this.#start()
+    if (!local.isMember) this.#stopWatchingExit = onBeforeExit(() => void this.#uploadAtExit())
+  }
+
+  #start(): void {
+    if (this.#running !== undefined) return
+    this.#place.uploader.measureLagMs()
+    // The first round must not begin inside the write that activates the database.
+    this.#running = Promise.resolve().then(() => this.#run())
+    // A base backup needs flushes.
+    this.#context.activation.activate()
+  }
+
+  get #mark(): string {
+    const { settings, local, source } = this.#context
+    return markOf(settings, local, source.disk.key)
+  }
+
+  /** Whether the mark still applies, and the bucket has shown nothing else. */
+  get #isAsMarked(): boolean {
+    return this.#wasMarked && this.#context.local.end.index === this.#openedIndex && !this.#place.uploader.hasLooked
+  }
+
+  /** The mark that the manifest has to record; undefined if it keeps its own. REQUIRES: `close` has ended. */
+  get newMark(): string | undefined {
+    const { local, admission } = this.#context
+    const { uploader } = this.#place
+    if (local.isMember || this.#isAsMarked) return undefined
+    const hasBase = uploader.isBaseAudited && uploader.base > 0 && !uploader.needsOtherKey
+    const isOwn = (admission.refusal ?? this.#dispute) === undefined && !uploader.lacksKey
+    if (!hasBase || !isOwn || !this.#isRestorable(local.end.index)) return this.#wasMarked ? noMark : undefined
+    const mark = this.#mark
+    return mark === local.version.archiveMark ? undefined : mark
   }
 
   #placeAt(url: string): Place {
@@ -463,6 +505,7 @@ export class Archiver {
         }
       }
       this.#waiters.add(waiter)
+      this.#start()
       this.#wake()
     })
   }
@@ -475,6 +518,7 @@ export class Archiver {
   // Resolves to the reason if it fails. It also waits for a base, because short processes would never complete one.
   // The timeout of `close` ends only that wait, because the archive may be the only copy that outlasts the machine.
   async #finish(): Promise<Error | undefined> {
+    if (this.#isAsMarked && this.#waiters.size === 0) return undefined
     const { bucket, uploader } = this.#place
     const { settings, local, closeDeadline } = this.#context
     const hasNews = !uploader.isLogAudited || !this.#isRestorable(local.lastIndex)

@@ -1,6 +1,6 @@
 // Uploader: appends the local log to the chain of an archive, one log object at a time.
 //
-// It stores nothing locally. At the start, after a failure, and when the name of its log object is taken, it reads the
+// It relies on nothing that is stored locally. At the start, after a failure, and when the name of its log object is taken, it reads the
 // end of the chain. If that belongs to its own history, it continues there. This covers a restart, a request that
 // arrived late, and the log objects of a former leader.
 //
@@ -74,6 +74,7 @@ export class Uploader {
   /** The last known log object that the key of this database does not open. */
   #otherKeyNumber = 0
   #lacksKey = false
+  #hasLooked = false
   #damage: VarveError | undefined
   #restorable: Position | undefined
   readonly #lag: Lag
@@ -88,6 +89,11 @@ export class Uploader {
 
   get tail(): Link | undefined {
     return this.#tail
+  }
+
+  /** Whether the bucket has shown anything of the archive. */
+  get hasLooked(): boolean {
+    return this.#hasLooked || this.#tail !== undefined
   }
 
   get isAttached(): boolean {
@@ -172,6 +178,11 @@ export class Uploader {
     return this.#lag.measureMs(end, this.#restorable)
   }
 
+  /** The mark (mark.ts) shows that a restore has the log up to here. */
+  noteMarked(position: Position): void {
+    this.#restorable = position
+  }
+
   noteBase(number: number): void {
     this.#base = Math.max(this.#base, number)
     if (this.#tail !== undefined) this.#reach(this.#tail)
@@ -217,8 +228,9 @@ export class Uploader {
     this.#checkedMs = undefined
     const known = this.#tail?.number
     const { number, base } = await chain.findEnd(known)
+    this.#hasLooked = true
     if (!this.hasAudited) this.#base = base
-    if (number < (known ?? 0)) this.#tail = this.#restorable = this.#logSize = undefined
+    if (known === undefined || number < known) this.#tail = this.#restorable = this.#logSize = undefined
     if (number < this.#otherKeyNumber) this.#otherKeyNumber = 0
     const tail = number === 0 ? undefined : await chain.readLast(number)
     if (!this.hasAudited) this.#logSize = tail?.logSize

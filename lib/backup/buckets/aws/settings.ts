@@ -82,6 +82,12 @@ function addSections(
   }
 }
 
+/** The options and variables that decide which store has a bucket. It reads no file. */
+export const choiceOfStore = ({ endpoint, profile }: BucketOptions): unknown[] =>
+  endpoint === undefined
+    ? [variable('AWS_ENDPOINT_URL_S3') ?? variable('AWS_ENDPOINT_URL'), profile ?? variable('AWS_PROFILE')]
+    : [endpoint]
+
 /** The endpoint that the settings put in the place of Amazon's, if there is one. */
 export function configuredEndpoint({ sections, profile }: AwsSettings, service: 's3' | 'sts'): URL | undefined {
   for (const name of [`AWS_ENDPOINT_URL_${service.toUpperCase()}`, 'AWS_ENDPOINT_URL']) {
