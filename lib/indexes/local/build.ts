@@ -37,7 +37,7 @@ export class Build {
   /** `isAwaited` tells whether writes wait for the build. After an error, a further call continues the build. */
   async run(isAwaited: () => boolean): Promise<void> {
     const { store } = this.#runner
-    const forecast = new Forecast(store, this.#index.record.spaceId)
+    const forecast = new Forecast(store, this.#index.record.spaceId, () => store.context.shortRun.buildMs)
     let step = await this.#step({ loaded: await this.#load() })
     for (; !step.isDone; step = await this.#step({ unfinished: step.unfinished })) {
       const { state } = step

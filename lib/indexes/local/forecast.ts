@@ -13,12 +13,14 @@ const speedUpMax = 2
 export class Forecast {
   readonly #store: IndexStore
   readonly #space: number
+  readonly #remainingMs: () => number
   #start: { readonly ms: number; readonly done: number } | undefined
   #steps = 0
   #isMade = false
 
-  /** `space` is the id of the space that the pass reads. */
-  constructor(store: IndexStore, space: number) {
+  /** `space` is the id of the space that the pass reads. `remainingMs` is 0 unless `close` waits for the pass. */
+  constructor(store: IndexStore, space: number, remainingMs: () => number) {
+    this.#remainingMs = remainingMs
     this.#store = store
     this.#space = space
   }
@@ -26,13 +28,13 @@ export class Forecast {
   /** Follows each step, with the number of entries so far. Rejects with VARVE_CLOSED if the `rest` would take too long. */
   async check(done: number, rest: Span): Promise<void> {
     const { context } = this.#store
-    if (this.#isMade || !context.shortRun.isFinishing) return
+    if (this.#isMade || this.#remainingMs() === 0) return
     const nowMs = timers.monotonicMs()
     this.#start ??= { ms: nowMs, done }
     const spentMs = nowMs - this.#start.ms
     if (this.#steps++ < sample.steps || spentMs < sample.ms || done <= this.#start.done) return
     this.#isMade = true
-    const entriesMax = Math.ceil(((done - this.#start.done) / spentMs) * speedUpMax * context.shortRun.remainingMs)
+    const entriesMax = Math.ceil(((done - this.#start.done) / spentMs) * speedUpMax * this.#remainingMs())
     if (entriesMax < 2 ** 40 && (await this.#store.count(this.#space, rest, entriesMax)) > entriesMax)
       context.checkNotClosed()
   }

@@ -2,6 +2,9 @@
 // declared in this process. If it is unique, puts are refused. Any other write marks it as incomplete, and its next
 // declaration builds it again. An index by field or a schema is declared from its record: by a writer when it opens the
 // database, by a reader at the first use.
+//
+// A new or changed declaration is a write. A build or sweep that an earlier run has left waits for the activation of the
+// database (components/activation.ts).
 
 import { noop } from '../../base/empty.ts'
 import { invalid, isArchiveConflict, VarveError } from '../../base/errors.ts'
@@ -39,7 +42,7 @@ import { hasMark, isStoredAsUnique, readRecords, recordsNow } from './catalog.ts
 import { LiveIndex } from './live-index.ts'
 import { agreesWithFunction, agreesWithIndex } from './sample.ts'
 import { report } from './steps.ts'
-import { byIds, type IndexContext, IndexStore, logWarning } from './store.ts'
+import { byIds, type IndexContext, IndexStore } from './store.ts'
 
 /** The cost of comparing an index with a sample, in point reads. */
 const sampleWeight = 300
@@ -47,6 +50,8 @@ const disagrees = 'it disagrees with a sample of the entries'
 
 /** Keeps the declared indexes of a shared database, whose owner builds and maintains them. */
 export interface Declarations {
+  /** The declared indexes that the owner has yet to build. */
+  readonly unbuilt: LiveIndex[]
   declare(space: KnownSpace, definition: Definition, isDeclared: boolean): LiveIndex
   of(space: KnownSpace): LiveIndex[]
   pendingOf(space: KnownSpace): string[]
@@ -106,15 +111,17 @@ export class IndexedSpace implements Derived {
   }
 
   /** A short run is closing: waits until all builds and sweeps have ended, or have used up their time. */
-  static async finishAll(context: IndexContext, isWritable: () => boolean): Promise<void> {
-    const all = IndexedSpace.#all(context).flatMap((indexed) => [...indexed.#live.values()])
-    for (const live of all) await live.idle()
-    if (!isWritable()) return
-    for (const { isInterrupted, definition } of all) {
-      if (!isInterrupted || definition.declaration !== undefined) continue
-      const text = `The build of the index '${definition.name}' takes longer than close waits, and starts over in each run. Await index.ready in one run, give close a longer timeoutMs, or use an index by field.`
-      logWarning(context.settings, text)
-    }
+  static async finishAll(context: IndexContext): Promise<void> {
+    for (const live of IndexedSpace.#allLive(context)) await live.idle()
+  }
+
+  /** The indexes whose build has not ended. */
+  static unbuilt(context: IndexContext): LiveIndex[] {
+    return IndexedSpace.#allLive(context).filter(({ isComplete }) => !isComplete)
+  }
+
+  static #allLive(context: IndexContext): LiveIndex[] {
+    return IndexedSpace.#all(context).flatMap((indexed) => [...indexed.#live.values()])
   }
 
   /** The ids under which the indexes of a space store their entries. */
@@ -204,7 +211,7 @@ export class IndexedSpace implements Derived {
     if (hasMark(this.store, record.id, 'complete')) live.resume()
     else {
       const isSwept = hasMark(this.store, record.id, 'swept')
-      live.build(Promise.resolve())
+      live.buildLater()
       if (!isSwept) live.orphanGc.addWholeIndex()
     }
     // This comes last, because each read of a mark may fail.
@@ -318,11 +325,8 @@ export class IndexedSpace implements Derived {
       return known
     }
     store.context.writer.drainSync()
-    if (!hasMark(store, record.id, 'complete')) {
-      const inherited = this.#resumeBuild(record.id, definition) ?? this.#create(definition, 'it lacks entries')
-      inherited.isInherited = true
-      return inherited
-    }
+    if (!hasMark(store, record.id, 'complete'))
+      return this.#resumeBuild(record.id, definition) ?? this.#restartBuild(record, definition)
     const live = new LiveIndex(store, space, record, definition)
     if (!agreesWithIndex(live, hasMark(store, record.id, 'swept'))) return this.#create(definition, disagrees)
     live.resume()
@@ -342,6 +346,24 @@ export class IndexedSpace implements Derived {
     const record = recordsNow(this.store).find((one) => one.id === id)
     if (record === undefined || state === undefined || state.refusal !== undefined) return undefined
     return this.#guarded(this.#continue(record, definition))
+  }
+
+  // Until the database is activated, the old record stays, and shows that the index lacks entries.
+  #restartBuild(old: IndexRecord, definition: Definition): LiveIndex {
+    const { store, space } = this
+    const mayWait = store.isWriter && !store.context.activation.isActive && this.#hasFormat(this.#storable(definition))
+    if (!mayWait || this.#needsNoBuild(definition)) return this.#create(definition, 'it lacks entries')
+    const live = new LiveIndex(store, space, old, definition)
+    live.isStored = false
+    live.buildLater(() => {
+      const { record, isWritten, done } = this.#replaceRecord(live.definition, false, () => live.checkBuild())
+      if (!isWritten) return done
+      live.useRecord(record)
+      this.#add(record)
+      return done
+    })
+    this.#live.set(definition.name, live)
+    return this.#guarded(live)
   }
 
   #guarded(live: LiveIndex): LiveIndex {
@@ -382,21 +404,10 @@ export class IndexedSpace implements Derived {
     const { store, space } = this
     const { name } = declared
     checkMayBuild(store.context, name, reason)
-    const old = this.#records.get(name)
     const definition = this.#storable(declared)
-    const hasFormat = definition.format < nullsFormat || store.context.dataFormat >= nullsFormat
-    const record = { ...newRecord(definition, { id: 0, space: space.name, spaceId: space.id }) }
+    const hasFormat = this.#hasFormat(definition)
     const isComplete = hasFormat && this.#needsNoBuild(definition)
-    const { isWritten, done: written } = store.writeNow((batch, into) => {
-      into(space)
-      if (old !== undefined) eraseIndex(sinkOf(batch), byIds, old.id)
-      record.id = space.owner.allocate(batch)
-      if (hasFormat) putNewIndex(sinkOf(batch), systemSpace, record)
-      if (isComplete) noteComplete(sinkOf(batch), systemSpace, record.id)
-    })
-    // This record precedes the manifest, so that a synchronous put can follow. Its "+" protects it meanwhile (records.ts).
-    const raised = isWritten && record.laterNulls && store.context.prepareFormat(nullsFormat).catch(noop)
-    const done = raised ? written.then(() => raised) : written
+    const { record, isWritten, done } = this.#replaceRecord(definition, isComplete)
     const live = new LiveIndex(store, space, record, definition)
     if (!isComplete || !isWritten) live.build(hasFormat ? done : live.storeLater(done))
     if (!isWritten) return live
@@ -405,6 +416,32 @@ export class IndexedSpace implements Derived {
     this.#live.set(name, live)
     if (isComplete) live.skipBuild(done)
     return this.#guarded(live)
+  }
+
+  #hasFormat({ format }: Definition): boolean {
+    return format < nullsFormat || this.store.context.dataFormat >= nullsFormat
+  }
+
+  // Erases the stored index, and writes the record of a new one if the data format allows that.
+  #replaceRecord(
+    definition: Definition,
+    isComplete: boolean,
+    check?: () => void
+  ): { record: IndexRecord; isWritten: boolean; done: Promise<void> } {
+    const { store, space } = this
+    const old = this.#records.get(definition.name)
+    const hasFormat = this.#hasFormat(definition)
+    const record = { ...newRecord(definition, { id: 0, space: space.name, spaceId: space.id }) }
+    const { isWritten, done: written } = store.writeNow((batch, into) => {
+      into(space)
+      if (old !== undefined) eraseIndex(sinkOf(batch), byIds, old.id)
+      record.id = space.owner.allocate(batch)
+      if (hasFormat) putNewIndex(sinkOf(batch), systemSpace, record)
+      if (isComplete) noteComplete(sinkOf(batch), systemSpace, record.id)
+    }, check)
+    // This record precedes the manifest, so that a synchronous put can follow. Its "+" protects it meanwhile (records.ts).
+    const raised = isWritten && record.laterNulls && store.context.prepareFormat(nullsFormat).catch(noop)
+    return { record, isWritten, done: raised ? written.then(() => raised) : written }
   }
 
   // A new build of the same declaration keeps the form of the index, so that it does not raise the format.

@@ -1,6 +1,7 @@
 // LiveIndex: an index that this process has declared, or has read from the record of an index by field. Every write
 // maintains it from then on.
 
+import { onAbort } from '../../base/abort.ts'
 import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError, withoutFrames } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
@@ -34,7 +35,7 @@ interface Recovery {
 export class LiveIndex implements StoredIndex {
   readonly store: IndexStore
   readonly space: KnownSpace
-  /** The record of the index. Only `adopt` replaces it, `indexReader` and `spaceReader`. */
+  /** The record of the index. Only `useRecord` replaces it, `indexReader` and `spaceReader`. */
   record: IndexRecord
   indexReader: Reader
   spaceReader: Reader
@@ -46,9 +47,7 @@ export class LiveIndex implements StoredIndex {
   /** A promise that settles when the build has ended. */
   built: Promise<void> = Promise.resolve()
   isComplete = true
-  /** Whether an earlier run has left the build. The close of a short run waits for such a build. */
-  isInherited = false
-  /** Whether `close` has ended an inherited build. Writes still maintain the index, or the build could not continue. */
+  /** Whether `close` has ended the build. Writes still maintain the index, or the build could not continue. */
   isInterrupted = false
   /** The error that has made the index unusable. The index is then neither maintained nor read. */
   failure: Error | undefined
@@ -58,7 +57,7 @@ export class LiveIndex implements StoredIndex {
   diskFault: Error | undefined
   /** The sequence of the mark 'complete'. Snapshots from this sequence on show the whole index. */
   completeSequence = 0
-  /** Whether the record is written. It is false while the record waits for the data format that it needs. */
+  /** Whether the record is written. It is false while the record waits for the data format that it needs, or for activation. */
   isStored = true
   /** A number that changes with each write to the space. A bulk load uses it to notice that it is outdated. */
   writes = 0
@@ -81,10 +80,22 @@ export class LiveIndex implements StoredIndex {
     this.indexReader = store.reader(record.id)
     this.spaceReader = store.reader(space.id)
     this.orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
-    this.#runner = new StepRunner(context, space, () => {
-      if (!this.#isAwaited && !(this.isInherited && context.shortRun.remainingMs > 0)) context.checkOpen()
-      this.#checkMaintained()
-    })
+    this.#runner = new StepRunner(context, space, () => this.checkBuild())
+  }
+
+  /** Throws if the build has to end. */
+  checkBuild(): void {
+    const { context } = this.store
+    const closingMs = this.isDeclared ? context.shortRun.buildMs : context.shortRun.remainingMs
+    if (!this.#isAwaited && closingMs === 0) context.checkOpen()
+    this.#checkMaintained()
+  }
+
+  /** Whether the next run has to begin the unfinished build again. */
+  get startsOver(): boolean {
+    return (
+      !this.isComplete && (this.failure ?? this.diskFault) === undefined && this.definition.declaration === undefined
+    )
   }
 
   // Until its timeout, closing finishes all accepted writes, and so the builds for which they wait.
@@ -107,8 +118,14 @@ export class LiveIndex implements StoredIndex {
     return this.#recovery !== undefined
   }
 
-  /** Returns `built`. A suspended index first continues its build, or asks the owner again. */
+  /** Returns `built`. It starts a build that waits for activation. */
   whenBuilt(): Promise<void> {
+    if (!this.isComplete) this.store.context.activation.activate()
+    return this.#whenRecovered()
+  }
+
+  // A suspended index first continues its build, or asks the owner again.
+  #whenRecovered(): Promise<void> {
     if (this.#recovery !== undefined && this.failure === undefined) this.#await(this.#recovery.again(), this.#recovery)
     return this.built
   }
@@ -116,11 +133,10 @@ export class LiveIndex implements StoredIndex {
   /** A promise like `built`, which also rejects if the build has met duplicates or misfits that are still there. */
   get ready(): Promise<void> {
     this.onReady()
-    return this.#whenReady()
+    return this.#whenReady(this.whenBuilt())
   }
 
-  #whenReady(): Promise<void> {
-    const built = this.whenBuilt()
+  #whenReady(built: Promise<void>): Promise<void> {
     if (this.#ready === undefined) {
       this.#hasReported = false
       const ready = built.then(() => withRetries(() => this.#checkOldEntries(), this.store.context))
@@ -217,6 +233,16 @@ export class LiveIndex implements StoredIndex {
     this.#reportFailure()
   }
 
+  /** `build` for what an earlier run has left. It begins with `prepare` when the database is activated. */
+  buildLater(prepare: () => Promise<void> | void = noop): void {
+    const { activation, closing } = this.store.context
+    const { promise, resolve } = Promise.withResolvers<void>()
+    // If the database closes first, the build has to fail.
+    const stopListening = onAbort(closing.signal, () => resolve())
+    activation.whenActive(resolve)
+    this.build(promise.finally(stopListening).then(prepare))
+  }
+
   /** Makes reads wait for the owner of a shared database to build the index. `building` calls `adopt` at its end. */
   awaitOwner(building: Promise<void>, recovery: Recovery): void {
     this.#await(building, recovery)
@@ -227,13 +253,18 @@ export class LiveIndex implements StoredIndex {
   adopt(record: IndexRecord): void {
     // A `ready` that has not waited for this build concerns the former index.
     if (this.isComplete) this.#ready = undefined
+    this.useRecord(record)
+    this.isComplete = true
+    this.failure = undefined
+    this.follow()
+  }
+
+  useRecord(record: IndexRecord): void {
     this.record = record
     this.definition = this.definition.storedAs(record)
     this.indexReader = this.store.reader(record.id)
     this.spaceReader = this.store.reader(record.spaceId)
-    this.isComplete = true
-    this.failure = undefined
-    this.follow()
+    this.isStored = true
   }
 
   #await(built: Promise<void>, recovery?: Recovery): void {
@@ -251,7 +282,7 @@ export class LiveIndex implements StoredIndex {
 
   #isInterruption(error: unknown): boolean {
     const isClosing = this.store.context.isClosed && error instanceof VarveError && error.code === 'VARVE_CLOSED'
-    return isClosing && this.isInherited && this.failure === undefined
+    return isClosing && this.failure === undefined
   }
 
   async #build(build: Build): Promise<void> {
@@ -290,7 +321,9 @@ export class LiveIndex implements StoredIndex {
   }
 
   #reportFailure(): void {
-    this.#whenReady().catch((error) => report(this.store.context, `building the index '${this.record.name}'`, error))
+    this.#whenReady(this.#whenRecovered()).catch((error) =>
+      report(this.store.context, `building the index '${this.record.name}'`, error)
+    )
   }
 
   async #checkOldEntries(): Promise<void> {
@@ -305,7 +338,7 @@ export class LiveIndex implements StoredIndex {
     if (error !== undefined) throw error
     const note = hasMisfits ? noteMisfits : noteDuplicates
     // If the note cannot be written, the next open only has to look again.
-    if (store.isWriter)
+    if (store.isWriter && store.context.activation.isActive)
       await this.#runner
         .write(({ system }, sink) => Object.assign(record, note(sink, system, record, 'removed')))
         .catch(noop)
@@ -322,6 +355,7 @@ export class LiveIndex implements StoredIndex {
 
   /** Resolves when the build and the orphan GC have ended, whether they have succeeded or not. */
   async idle(): Promise<void> {
+    if (!this.isComplete || !this.orphanGc.isDone) this.store.context.activation.activate()
     await Promise.allSettled([this.built, this.orphanGc.running])
   }
 }

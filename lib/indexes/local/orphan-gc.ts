@@ -115,12 +115,14 @@ export class IndexOrphanGc {
   }
 
   #start(): void {
-    const { orphanGcPasses } = this.#index.store.context
+    const { orphanGcPasses, activation } = this.#index.store.context
     this.isDone = false
-    if (this.running !== undefined) return
-    // The orphan GC must not begin inside the write that asks for it.
-    this.running = Promise.resolve().then(() => this.#run())
-    orphanGcPasses.add(this.running)
+    activation.whenActive(() => {
+      if (this.running !== undefined) return
+      // The orphan GC must not begin inside the write that asks for it.
+      this.running = Promise.resolve().then(() => this.#run())
+      orphanGcPasses.add(this.running)
+    })
   }
 
   async #run(): Promise<void> {
@@ -216,7 +218,7 @@ export class IndexOrphanGc {
   async #advancePass(): Promise<void> {
     const { store, record } = this.#index
     if (this.#pass === undefined) {
-      const forecast = new Forecast(store, record.id)
+      const forecast = new Forecast(store, record.id, () => store.context.shortRun.remainingMs)
       this.#pass = { start: '', entries: 0, terms: new SweptTerms(), work: this.#work(), forecast }
       this.#needsPass = false
     }

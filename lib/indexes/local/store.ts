@@ -49,7 +49,8 @@ export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings
   prepareFormat(format: DataFormat): Promise<void>
   readonly closing: AbortController
   readonly closeDeadline: { readonly hasPassed: boolean; readonly hasTimedOut: boolean }
-  readonly shortRun: { readonly isFinishing: boolean; readonly remainingMs: number }
+  readonly shortRun: { readonly isFinishing: boolean; readonly remainingMs: number; readonly buildMs: number }
+  readonly activation: { readonly isActive: boolean; activate(): void; whenActive(start: () => void): void }
   checkWritable(): void
   checkBackgroundWrite(): void
   snapshot(opened: (...options: never[]) => unknown): Snapshot
@@ -227,12 +228,16 @@ export class IndexStore {
   }
 
   /** Writes a batch at once, so that the caller knows within the same turn whether the log has taken it. */
-  writeNow(each: (batch: Batch, into: (space: KnownSpace) => void) => void): {
+  writeNow(
+    each: (batch: Batch, into: (space: KnownSpace) => void) => void,
+    check = (): void => this.context.checkBackgroundWrite()
+  ): {
     isWritten: boolean
     done: Promise<void>
   } {
     const { engine, writer, spaces } = this.context
-    this.context.checkBackgroundWrite()
+    check()
+    this.context.activation.activate()
     writer.drainSync()
     const before = native.visibleSequence(engine)
     const done = spaces.blocked.pass(() => spaces.write(each, false))

@@ -78,6 +78,13 @@ export class DeclaredIndexes implements Declarations {
     return this.of(space).flatMap((live) => (this.#isPending(live) ? live.record.name : []))
   }
 
+  get unbuilt(): LiveIndex[] {
+    return [...this.#live.values()].filter((live) => {
+      const record = this.#recordFor(live)
+      return live.isDeclared && !live.isComplete && (record === undefined || !this.#isComplete(record))
+    })
+  }
+
   // Other opens may be of another copy of this class, so they use only public members.
   get isOwner(): boolean {
     return this.#process.isOwner
@@ -153,6 +160,7 @@ export class DeclaredIndexes implements Declarations {
     }
     this.#remove(key)
     const stored = this.#recordFor({ space, definition })
+    if (stored === undefined) this.#context.activation.activate()
     const record = stored ?? { id: 0, space: space.name, spaceId: space.id, name, fingerprint }
     const live = new LiveIndex(this.#store, space, record, definition)
     live.onReady = () => this.#confirm(live)
@@ -267,8 +275,12 @@ export class DeclaredIndexes implements Declarations {
 
   async #askToBuild(live: LiveIndex): Promise<void> {
     const wasTentative = this.#tentative.has(live)
+    const { activation } = this.#context
+    const task = { type: 'build', index: sentIndex(live) } as const
+    const isPassive = !activation.isActive
+    if (isPassive) activation.whenActive(() => void (live.isComplete || this.#process.ask(task).catch(noop)))
     try {
-      await this.#process.ask({ type: 'build', index: sentIndex(live) })
+      await this.#process.ask({ ...task, isPassive })
     } catch (error) {
       // The refusal is out of date if the declaration has been confirmed meanwhile.
       if (!wasTentative || this.#tentative.has(live)) throw error

@@ -57,7 +57,8 @@ export type Task =
   /** Releases tables of a pin, and answers with its state. */
   | { readonly type: 'release'; readonly copy: number; readonly tables: readonly number[] }
   | { readonly type: 'declare'; readonly index: SentIndex; readonly isTentative: boolean }
-  | { readonly type: 'build'; readonly index: SentIndex }
+  /** With `isPassive`, it does not start a build that waits for activation. */
+  | { readonly type: 'build'; readonly index: SentIndex; readonly isPassive?: boolean }
   | { readonly type: 'dropIndex'; readonly space: string; readonly name: string }
 
 export interface TaskCall {

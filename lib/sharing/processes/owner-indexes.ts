@@ -225,7 +225,7 @@ export class OwnerIndexes {
   }
 
   /** Resolves when the index is complete. Rejects with the cause if the declaration stays suspended. */
-  async build(index: SentIndex, from: Declarer): Promise<void> {
+  async build(index: SentIndex, from: Declarer, isPassive = false): Promise<void> {
     const isMaintained = (): boolean => this.#of(index).maintains(index)
     const isClaimed = (): boolean => this.#claimOf(from, index)?.index?.fingerprint === index.fingerprint
     if (!isMaintained()) this.restore()
@@ -233,7 +233,8 @@ export class OwnerIndexes {
     if (from.isGone) return
     if (!isMaintained()) throw isClaimed() ? this.#causeOf(index, from) : droppedIndexError(index.name)
     const definition = this.#definitionOf(index)
-    if (definition !== undefined) await this.#of(index).declare(definition).whenBuilt()
+    const live = definition && this.#of(index).declare(definition)
+    await (isPassive && !this.#components.activation.isActive ? live?.built : live?.whenBuilt())
   }
 
   /** Applies rule 3. It has to follow each change of the processes, their claims or their functions. */

@@ -312,7 +312,7 @@ export class Owner {
       case 'declare':
         return this.#indexes.declare(task.index, peer, task.isTentative)
       case 'build':
-        return this.#indexes.build(task.index, peer)
+        return this.#indexes.build(task.index, peer, task.isPassive)
       case 'dropIndex':
         return this.#indexes.drop(task, peer)
     }

@@ -58,7 +58,7 @@ test.each([
     await fill(db)
     if (isInherited) {
       declare()
-      await db.close()
+      await db.close({ timeoutMs: 0 })
       db = await reopen()
     }
     declare()

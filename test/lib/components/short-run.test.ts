@@ -4,12 +4,14 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import native from '#native'
 import { sleep, WakeSignal } from '../../../lib/base/clock.ts'
 import { timers } from '../../../lib/base/timers.ts'
+import { Database } from '../../../lib/database/database.ts'
 import { CompactionRunner } from '../../../lib/engine/compaction/runner.ts'
 import { Evictor } from '../../../lib/eviction/evictor.ts'
 import { InitialScan } from '../../../lib/eviction/size-estimate.ts'
-import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
+import { type OpenOptions, open } from '../../../lib/index.ts'
 import { StepRunner } from '../../../lib/indexes/local/steps.ts'
 import { scratchInMemory } from '../../support/directory.ts'
+import { withoutActivationTimer } from '../support/activation.ts'
 import { keyAt, keysFrom, subkeyBytes } from '../support/caches.ts'
 import { filesOf, Machine, machineTime, useMachineTime } from '../support/machine.ts'
 
@@ -178,30 +180,120 @@ describe('indexes', () => {
     let records = 0
     await series.run(async (db) => {
       await work(db)
-      await new Promise((resolve) => machineTime().after(100, () => resolve(undefined)))
+      await new Promise((resolve) => machineTime().after(2000, () => resolve(undefined)))
       records = db.stats().writes.records
     })
     return records
   }
 
-  test.each(['field', 'function'] as const)('the second run that writes ends the build of one by %s', async (kind) => {
-    const series = new Series()
-    const declare = declarations[kind]
+  const kinds = ['field', 'function'] as const
+
+  async function expectBuilt(series: Series, declare: (typeof declarations)['field' | 'function']): Promise<void> {
+    const reader = await series.machine.run(series.machine.open({ readOnly: true, lock: true }))
+    expect(await series.machine.run(declare(reader).count())).toBe(count)
+    await series.machine.run(reader.close())
+  }
+
+  /** A series whose last run has begun a build, and has not ended it. */
+  async function interrupted(declare: (db: Database) => unknown): Promise<Series> {
+    const series = new Series({ logger: { info() {}, warn() {}, error() {} } })
     await series.run(fill)
-    const outcomes: Promise<string>[] = []
-    for (const work of [writeOnce, (db: Database) => db.get('visit'), writeOnce]) {
+    await series.run((db) => {
+      declare(db)
+      return db.close({ timeoutMs: 0 })
+    })
+    return series
+  }
+
+  describe.each(kinds)('by %s', (kind) => {
+    const declare = declarations[kind]
+
+    test.each([
+      ['a first run', (db: Database) => [declare(db), fill(db)]],
+      ['a run that only declares it', declare],
+      ['a long run', (db: Database) => sleep(machineTime(), 90_000).then(() => declare(db))]
+    ])('is complete after the close of %s', async (name, work) => {
+      const series = new Series()
+      if (name !== 'a first run') await series.run(fill)
+      await series.run(work)
+      await expectBuilt(series, declare)
+    })
+
+    test('runs that only read leave an interrupted build as it is', async () => {
+      const series = await interrupted(declare)
+      await series.run(async (db) => {
+        const index = declare(db)
+        await db.get('visit')
+        await sleep(machineTime(), 500)
+        await db.close()
+        expect(Database.componentsOf(db).writer.counts.records).toBe(0)
+        await expect(index.ready).rejects.toMatchObject({ code: 'VARVE_CLOSED' })
+      })
+    })
+
+    test.each<[string, (db: Database) => unknown]>([
+      ['a write', (db) => void db.space('users').putSync(keyAt(0), '{"key":"other"}')],
+      ['a use of ready', (db) => void declare(db).ready.catch(() => undefined)],
+      ['a query', async (db) => expect(await declare(db).count()).toBe(count)],
+      ['a verification', async (db) => expect(await declare(db).verify()).toMatchObject({ ok: true })],
+      ['the time', () => sleep(machineTime(), 30_000)]
+    ])('an interrupted build is started by %s', async (_, work) => {
+      const series = await interrupted(declare)
       await series.run((db) => {
-        outcomes.push(
-          declare(db).ready.then(
-            () => 'built',
-            ({ code }) => code
-          )
-        )
+        declare(db)
         return work(db)
       })
-    }
-    expect(await Promise.all(outcomes)).toEqual(['VARVE_CLOSED', 'VARVE_CLOSED', 'built'])
-    expect(await recordsAfter(series, async (db) => expect(await declare(db).count()).toBe(count))).toBe(0)
+      await expectBuilt(series, declare)
+      await series.run(async (db) => expect(await declare(db).verify()).toMatchObject({ ok: true, entries: count }))
+    })
+
+    test('an interrupted build is not started after its index is dropped', async () => {
+      const series = await interrupted(declare)
+      await series.run((db) => {
+        declare(db)
+        return db.space('users').dropIndex('key')
+      })
+      await series.run((db) => expect(db.space('users').indexes()).toEqual([]))
+    })
+
+    test('with shared, close finishes the build, and a run that only reads leaves it', async () => {
+      const path = scratchInMemory()
+      const run = async (work: (db: Database) => unknown, timeoutMs?: number): Promise<void> => {
+        const db = await open(path, { shared: true, logger: { info() {}, warn() {}, error() {} } })
+        await work(db)
+        await db.close({ timeoutMs })
+      }
+      const look = async (): Promise<[number, unknown]> => {
+        await using reader = await open(path, { readOnly: true })
+        const found = await (async () => declare(reader).count())().catch(({ code }) => code)
+        return [reader.stats().log.lastSequence, found]
+      }
+      using _ = withoutActivationTimer()
+      await run((db) => fill(db).then(() => declare(db)), Number.POSITIVE_INFINITY)
+      expect((await look())[1]).toBe(count)
+      await run((db) => db.space('users').dropIndex('key'))
+      const writer = await open(path, { logger: { info() {}, warn() {}, error() {} } })
+      declare(writer)
+      await writer.close({ timeoutMs: 0 })
+      const before = await look()
+      expect(before[1]).toBe('VARVE_READ_ONLY')
+      await run(async (db) => {
+        declare(db)
+        for (let turn = 0; turn < 100; turn++) await new Promise(setImmediate)
+      })
+      expect(await look()).toEqual(before)
+      await run(async (db) => expect(await declare(db).count()).toBe(count))
+    })
+  })
+
+  test('the first put starts the interrupted build of a unique index, and waits for it', async () => {
+    const declare = (db: Database) => db.space('users').index('key', (text) => text, { unique: true })
+    const series = await interrupted(declare)
+    await series.run(async (db) => {
+      declare(db)
+      const put = db.space('users').put('twin', JSON.stringify({ key: keyAt(count - 1) }))
+      await expect(put).rejects.toMatchObject({ code: 'VARVE_DUPLICATE_KEY' })
+    })
   })
 
   /** Lets each step of a build take this long while the database closes. By default one close has time for eight. */
@@ -243,7 +335,7 @@ describe('indexes', () => {
     const series = new Series({ logger })
     await series.run(fill)
     slowDownSteps()
-    for (let run = 0; run < 2; run++) expect(await isBuiltByRun(series, declarations.function)).toBe(false)
+    expect(await isBuiltByRun(series, declarations.function)).toBe(false)
     expect(logger.warn.mock.calls).toEqual([[expect.stringContaining("index 'key' takes longer than close waits")]])
   })
 
@@ -253,9 +345,7 @@ describe('indexes', () => {
   ])(
     'with a timeoutMs of %s, close waits for a build by function only if it can end',
     async (timeoutMs, msMax, end) => {
-      const series = new Series({ logger: { info() {}, warn() {}, error() {} } })
-      await series.run(fill)
-      await isBuiltByRun(series, declarations.function)
+      const series = await interrupted(declarations.function)
       slowDownSteps(100)
       await series.run(async (db) => {
         const built = declarations.function(db).ready.then(

@@ -99,7 +99,7 @@ test('close ends the pause of a build', async () => {
   await machine.sleep(350)
   heal()
   const startMs = timers.monotonicMs()
-  await run(Promise.allSettled([ready, db.close()]))
+  await run(Promise.allSettled([ready, db.close({ timeoutMs: 0 })]))
   await expect(ready).rejects.toMatchObject({ code: 'VARVE_CLOSED' })
   expect(timers.monotonicMs() - startMs).toBeLessThan(100)
 })

@@ -94,7 +94,7 @@ describe('an index by field', () => {
   test('is built by the next open if it is incomplete, and refuses duplicates meanwhile', async () => {
     const first = await users(300)
     first.index('email', 'email', unique)
-    await first.close()
+    await first.close({ timeoutMs: 0 })
     await using reader = await openUsers(first.path, { readOnly: true })
     expect(await outcomeOf(reader.query({ orderBy: 'email' }))).toBe('VARVE_READ_ONLY')
     await using db = await openUsers(first.path)

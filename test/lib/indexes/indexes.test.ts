@@ -236,9 +236,9 @@ describe('after reopening', () => {
 
   test('a build that closing has interrupted starts again', async () => {
     const db = await filled(2000)
-    expect(await codeOf(() => db.index('value', whole, { onProgress: () => void db.close() }).ready)).toBe(
-      'VARVE_CLOSED'
-    )
+    expect(
+      await codeOf(() => db.index('value', whole, { onProgress: () => void db.close({ timeoutMs: 0 }) }).ready)
+    ).toBe('VARVE_CLOSED')
     await db.close()
     await using again = await open(db.path)
     expect(await again.index('value', whole).get('v2999')).toBe('v2999')

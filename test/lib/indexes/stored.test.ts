@@ -33,7 +33,7 @@ test.each([
   const [backups, restored] = [scratch(), scratch()]
   const first = await users(3)
   first.index('born', 'born', options)
-  await first.close()
+  await first.close({ timeoutMs: 0 })
   const db = await openUsers(first.path)
   await db.backup(backups).finally(() => db.close())
   await restore(backups, restored)
@@ -88,7 +88,9 @@ test('every open maintains a schema, which refuses no document', async () => {
 
 test('an interrupted build starts over if an earlier release can have written meanwhile', async () => {
   const first = await users(3000)
-  await new Promise((resolve) => first.index('born', 'born', { onProgress: () => resolve(first.close()) }))
+  await new Promise((resolve) =>
+    first.index('born', 'born', { onProgress: () => resolve(first.close({ timeoutMs: 0 })) })
+  )
   // varve 0.2.0 neither maintains an index by field nor knows the state of its build.
   const earlier = await openAlone(first.path, false, realEnvironment)
   const { writer, spaces } = Database.componentsOf(earlier)
@@ -103,10 +105,10 @@ test('an interrupted build starts over if an earlier release can have written me
 test('a build continues at its stored position', async () => {
   const first = await users(3000)
   await new Promise((resolve) =>
-    first.index('born', 'born', { onProgress: (done) => done > 1500 && resolve(first.close()) })
+    first.index('born', 'born', { onProgress: (done) => done > 1500 && resolve(first.close({ timeoutMs: 0 })) })
   )
   await using db = await openUsers(first.path)
-  const visited = await new Promise((resolve) => db.index('born', 'born', { onProgress: resolve }))
+  const visited = await new Promise((resolve) => db.index('born', 'born', { onProgress: resolve }).ready)
   for (const i of [0, 2999]) await db.put(keyOf(i), { born: 77 })
   expect(await db.index('born').verify()).toEqual({ ok: true, entries: 3000, missing: 0, extra: 0 })
   expect(visited).toBeGreaterThan(1500)
