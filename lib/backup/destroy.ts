@@ -1,9 +1,9 @@
-// Removes the files of a closed database.
+// Removes the files of a closed database, and its archive.
 
-import { checkArguments } from '../../base/arguments.ts'
-import { VarveError } from '../../base/errors.ts'
-import { checkPermission } from '../../base/permissions.ts'
-import { checkPath, lockDirectory, removeLock } from '../../disk/directory.ts'
+import { checkArguments } from '../base/arguments.ts'
+import { VarveError } from '../base/errors.ts'
+import { checkPermission } from '../base/permissions.ts'
+import { checkPath, lockDirectory, removeLock } from '../disk/directory.ts'
 import {
   clusterFileName,
   isGuardName,
@@ -13,29 +13,43 @@ import {
   parseName,
   positionName,
   withoutUsersKey
-} from '../../disk/files.ts'
-import type { Disk } from '../../disk/fs.ts'
-import { refuseOtherStore } from '../../disk/other-stores.ts'
-import { withDisk } from './environment.ts'
+} from '../disk/files.ts'
+import type { Disk } from '../disk/fs.ts'
+import { refuseOtherStore } from '../disk/other-stores.ts'
+import type { ArchiveOptions } from '../options/archive.ts'
+import { removeArchive } from './archive/remove.ts'
+import { withDisk } from './copies/environment.ts'
+
+/** Options of `destroy`. */
+export interface DestroyOptions {
+  /**
+   * The option `archive` of the database. That archive is removed first, for good, and also if the directory is missing.
+   * No database may be writing to it. Default: an archive stays.
+   */
+  readonly archive?: ArchiveOptions | undefined
+}
 
 /**
- * Removes a database, which must be closed, and its directory unless that has other files, such as backups. Does nothing
- * if the directory is missing.
+ * Removes a database, which must be closed, and its directory unless that has other files, such as backups. The directory
+ * may be missing. After a failure, repeat the call.
  *
- * @throws VarveError: VARVE_LOCKED, VARVE_MEMBER, VARVE_OTHER_STORE, VARVE_IO_ERROR
+ * @throws VarveError: VARVE_LOCKED, VARVE_MEMBER, VARVE_OTHER_STORE, VARVE_IO_ERROR, VARVE_BUCKET,
+ * VARVE_INVALID_ARGUMENT
  * @example
  * import { destroy } from 'varve'
  * await destroy('./data')
  */
-export async function destroy(directory: string, ...further: []): Promise<void> {
-  checkArguments({ call: 'destroy', names: [], takesIndex: true }, ...further)
+export async function destroy(directory: string, options?: DestroyOptions, ...further: []): Promise<void> {
+  checkArguments({ call: 'destroy', names: ['archive'], takesIndex: true }, options, ...further)
   checkPath('destroy', directory)
   await withDisk(async (disk) => {
     const path = disk.absolute(directory)
     checkPermission('write', path)
     await refuseOtherStore(disk, path)
-    if ((await disk.statIfThere(path)) === undefined) return
-    if (filesOf(await disk.list(path)).length > 0) await removeFiles(disk, path)
+    const archive = options?.archive
+    const removeCopies = async (): Promise<void> => (archive === undefined ? undefined : removeArchive(disk, archive))
+    if ((await disk.statIfThere(path)) === undefined) return removeCopies()
+    await (filesOf(await disk.list(path)).length > 0 ? removeFiles(disk, path, removeCopies) : removeCopies())
     if ((await disk.list(path)).length === 0) await disk.removeDirectory(path).catch(() => undefined)
   })
 }
@@ -58,13 +72,15 @@ function filesOf(names: readonly string[]): string[] {
     .sort((a, b) => rankOf(a) - rankOf(b))
 }
 
-async function removeFiles(disk: Disk, directory: string): Promise<void> {
+/** `first` runs under the lock, so that no `open` can restore or continue the archive meanwhile. */
+async function removeFiles(disk: Disk, directory: string, first: () => Promise<void>): Promise<void> {
   if ((await disk.statIfThere(join(directory, clusterFileName))) !== undefined) {
     const text = `${directory} belongs to a member of a cluster. Run varve cluster remove, then delete the directory.`
     throw new VarveError('VARVE_MEMBER', text, { file: directory })
   }
   const lock = await lockDirectory(disk, directory, true)
   try {
+    await first()
     for (const name of filesOf(await disk.list(directory))) await disk.unlink(join(directory, name))
     await disk.syncDirectory(directory)
   } finally {

@@ -11,7 +11,6 @@ export function copySourceOf(components: Components): CopySource {
     directory,
     disk: recovered.disk,
     outside: new Disk(environment.fs, environment.executor),
-    engine,
     pin: () => tree.pins.pinForCopy(),
     random: environment.random,
     clock: settings.clock,
@@ -37,7 +36,6 @@ export function runCopy<Result>(
   components: Components,
   work: (source: CopySource) => Promise<Result>
 ): Promise<Result> {
-  components.checkOwner()
   const running = work(copySourceOf(components)).finally(() => components.copies.delete(running))
   components.copies.add(running)
   return running

@@ -91,6 +91,7 @@ export class LocalAdmin implements Admin {
   }
 
   copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result> {
+    this.#components.checkOwner()
     return runCopy(this.#components, work)
   }
 

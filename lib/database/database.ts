@@ -3,6 +3,7 @@
 import native from '#native'
 import { type Backup, type BackupOptions, backup } from '../backup/copies/backup.ts'
 import { type Checkpoint, type CheckpointOptions, checkpoint } from '../backup/copies/checkpoint.ts'
+import type { CopySource } from '../backup/copies/source.ts'
 import { unlessInterrupted } from '../base/abort.ts'
 import { checkArguments } from '../base/arguments.ts'
 import type { DataFormat } from '../base/data-format.ts'
@@ -31,12 +32,14 @@ import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { CollectionPresence } from '../engine/write/collection-presence.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
+import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import { type CloseOptions, closeRefusalOf, closeTimeoutOf } from '../options/close.ts'
 import { compressionOf } from '../options/options.ts'
 import { isUnset, unsetKey } from '../options/unset-keys.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
 import { ofDatabase } from './parameters.ts'
+import { runReaderCopy } from './reader-copies.ts'
 import { Space } from './space.ts'
 import type { SpaceOptions } from './space-options.ts'
 import { Transaction } from './transaction.ts'
@@ -137,6 +140,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   skipUnbuiltIndexes(): void {
     this.components.skipsUnbuiltIndexes = true
     this.components.spaces.blocked.unguard()
+    // Requests read the stored indexes, so none of them would start a build.
+    if (IndexedSpace.unbuilt(this.components).length > 0) this.components.activation.activate()
   }
 
   /** @internal */
@@ -396,13 +401,13 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { bytes, linkMs } = await db.checkpoint('./checkpoint')
    */
   async checkpoint(directory: string, options: CheckpointOptions = {}): Promise<Checkpoint> {
-    return this.components.admin.copy((source) => checkpoint(source, directory, options))
+    return this.#copy((source) => checkpoint(source, directory, options))
   }
 
   /**
    * Adds a backup to the directory or bucket `dest`. The backups there share their table files, so only those
    * tables are copied that no earlier backup contains. Every copied byte is verified. Other writes are not blocked
-   * meanwhile. `restore` creates a database from a backup.
+   * meanwhile. `restore` creates a database from a backup. With `readOnly`, it copies the newest state of the directory.
    *
    * @throws VarveError: VARVE_CORRUPTION, VARVE_LOCKED, VARVE_IO_ERROR, VARVE_DISK_FULL, VARVE_ABORTED, VARVE_BUCKET,
    * VARVE_ENCRYPTION_KEY
@@ -412,7 +417,12 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   async backup(dest: string, options: BackupOptions = {}): Promise<Backup> {
     if (isUnset(options, 'encryptionKey') && this.components.settings.encryptionKey === undefined)
       throw unsetKey('encryptionKey', `this backup of ${this.path} would not be encrypted`)
-    return this.components.admin.copy((source) => backup(source, dest, options))
+    return this.#copy((source) => backup(source, dest, options))
+  }
+
+  #copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result> {
+    const { settings, admin } = this.components
+    return settings.readOnly && !settings.attach ? runReaderCopy(this.components, work) : admin.copy(work)
   }
 
   /**

@@ -2,7 +2,6 @@
 // *outline*: a checkpoint without the tables. That process reads them from the server's directory. It neither links them nor
 // keeps them open, so their space is free as soon as the server removes them.
 
-import native from '#native'
 import { type Backup, type BackupOptions, backup } from '../backup/copies/backup.ts'
 import { describedOf, type ListBackupsOptions } from '../backup/copies/backups.ts'
 import { type Described, databasesOf, descentOf, numbersText, rivalsOfNewest } from '../backup/copies/databases.ts'
@@ -74,14 +73,9 @@ export function withServedCopies<Result>(
       }
       return { ...held, version, state }
     }
-    const engine = native.createEngine(executor, disk.fs, 0)
     const outside = new Disk(fs, executor)
     const closing = new AbortController().signal
-    try {
-      return await use(copiesOf({ directory, disk, outside, engine, pin, random, clock: systemClock, closing }))
-    } finally {
-      native.release(engine)
-    }
+    return use(copiesOf({ directory, disk, outside, pin, random, clock: systemClock, closing }))
   })
 }
 

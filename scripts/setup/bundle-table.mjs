@@ -56,7 +56,7 @@ export const optionalPackages = ['abstract-level']
 /** The first line that matches the path without `.ts` names the bundle. */
 const rules = [
   // The functions that lib/index.ts exports, and the parts that every open database has.
-  ['database', /^lib\/backup\/(backups|copies\/destroy)$/],
+  ['database', /^lib\/backup\/(backups|destroy)$/],
   ['database', /^lib\/(sharing\/(threads\/owner|rpc\/messages)|collections\/calls\/(collections|orphan-gc))$/],
   ['database', /^lib\/repair\/(keys|repair|verify)$/],
   ['database', /^lib\/indexes\/(local\/(catalog|indexed-space|store)|model\/(records|spans))$/],

@@ -82,7 +82,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/components':
     lib(`base disk options engine/log engine/tree engine/compaction engine/read engine/write indexes changes
     collections/calls eviction backup/buckets backup/copies backup/archive`),
-  'lib/backup': lib('bytes engine/write backup/copies backup/archive'),
+  'lib/backup': lib('base bytes disk options engine/write backup/copies backup/archive'),
   'lib/sharing/readers': lib('base disk options engine/log engine/tree engine/read indexes changes components'),
   'lib/sharing/rpc':
     lib(`base bytes disk options collections/structures collections/api engine/log engine/tree engine/read engine/write

@@ -62,6 +62,7 @@ interface Root {
   isProbed: boolean
 }
 
+export const probeName = '.varve-probe'
 /** An aborted call has this time to remove what it has begun. It then rejects even if its disk hangs. */
 const graceMs = 1000
 /** `get` holds an object in memory. */
@@ -243,7 +244,7 @@ export class Bucket {
     const root = this.#root
     if (root.isProbed || !root.isConditional) return
     // The object stays. So its name can be fixed, and neither a crash nor a concurrent probe needs any care.
-    const create = (call: Call) => root.store.create('.varve-probe', [Buffer.from('varve\n')], call)
+    const create = (call: Call) => root.store.create(probeName, [Buffer.from('varve\n')], call)
     const isAccepted = async () => (await this.#run(options, create)) === 'created'
     if ((await isAccepted()) && (await isAccepted())) throw noConditionalWrites(root.url)
     root.isProbed = true

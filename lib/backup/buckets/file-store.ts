@@ -24,6 +24,7 @@ import {
 } from './store.ts'
 
 const uploadsName = '.uploads'
+const uploadPattern = /^[\da-f]{24}$/
 /** An upload that has not grown for this time was left by a crash. */
 const abandonedMs = 3_600_000
 const pageNames = 256
@@ -171,10 +172,18 @@ export class FileStore implements ObjectStore {
     const { modifiedMs: nowMs } = await this.#disk.stat(upload)
     for (const name of await this.#disk.list(dirname(upload))) {
       const path = join(dirname(upload), name)
-      const stat = /^[\da-f]{24}$/.test(name) ? await this.#disk.statIfThere(path) : undefined
+      const stat = uploadPattern.test(name) ? await this.#disk.statIfThere(path) : undefined
       if (stat !== undefined && nowMs - stat.modifiedMs > abandonedMs) await this.#disk.unlink(path)
     }
   }
+}
+
+/** Removes the interrupted uploads of a store that nothing writes to, and its directory unless that has other files. */
+export async function removeEmptyStore(disk: Disk, root: string): Promise<void> {
+  const uploads = join(root, uploadsName)
+  const names = await disk.list(uploads).catch((error) => (isNotFound(error) ? [] : fail(error)))
+  for (const name of names) if (uploadPattern.test(name)) await disk.unlink(join(uploads, name)).catch(fail)
+  for (const folder of [uploads, root]) await disk.removeDirectory(folder).catch(() => undefined)
 }
 
 // Callers must not take a full or failing disk of the bucket for that of the database.

@@ -8,11 +8,10 @@ import { timers } from '../../base/timers.ts'
 import { accessOf } from '../../disk/access.ts'
 import { refuseBuildOutput } from '../../disk/build-output.ts'
 import { checkPath } from '../../disk/directory.ts'
-import { join, tableName } from '../../disk/files.ts'
 import { bytesOf, filesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { Cancellation, type CopyOptions, checkOptions } from './cancellation.ts'
 import { idText } from './catalogue.ts'
-import type { CopySource } from './source.ts'
+import { type CopySource, placeOfTable } from './source.ts'
 import { copyTable, linkFile } from './tables.ts'
 import { checkTakeover, type TakeoverOption } from './takeover.ts'
 import { Target } from './target.ts'
@@ -103,12 +102,8 @@ class CheckpointSink implements TableSink {
     const target = this.target as Target
     const file = { path: target.pathOf(table), isComplete: false }
     this.#files.set(keyOf(table), file)
-    const isLinked = await linkFile(
-      source.disk,
-      join(source.directory, tableName(table.number)),
-      target.disk,
-      file.path
-    )
+    const { disk, path } = placeOfTable(source, table)
+    const isLinked = await linkFile(disk, path, target.disk, file.path)
     if (!isLinked) await copyTable(source, table, target.disk, file.path, this.#cancellation)
     file.isComplete = true
   }

@@ -2,14 +2,20 @@
 
 import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
-import type native from '#native'
+import { join, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
+import type { TableFile } from '../../engine/tree/version.ts'
 import type { CopyPin, CopyPinState } from '../../engine/tree/version-pins.ts'
 
 /** A pin that another process may hold. */
 export interface SourcePin extends Omit<CopyPin, 'state'> {
   /** The state may be late, unless the copy asks because it has not found a file. */
   readonly state: (isFileMissing?: boolean) => CopyPinState | Promise<CopyPinState>
+}
+
+export interface TablePlace {
+  readonly disk: Disk
+  readonly path: string
 }
 
 export interface CopySource {
@@ -20,7 +26,8 @@ export interface CopySource {
   readonly disk: Disk
   /** The disk for all other paths. */
   readonly outside: Disk
-  readonly engine: native.Engine
+  /** The tables of the pinned version that are not in the directory. */
+  readonly outsideTables?: ReadonlyMap<TableFile, TablePlace>
   /** Pins the newest version. */
   readonly pin: () => SourcePin | Promise<SourcePin>
   readonly random: (bytes: number) => Uint8Array
@@ -33,6 +40,9 @@ export interface CopySource {
   /** Aborted when the database is closed. */
   readonly closing: AbortSignal
 }
+
+export const placeOfTable = ({ disk, directory, outsideTables }: CopySource, table: TableFile): TablePlace =>
+  outsideTables?.get(table) ?? { disk, path: join(directory, tableName(table.number)) }
 
 /**
  * A hash of where a database runs: its host and path, or the addresses of its cluster. Unlike anything in its directory,

@@ -10,10 +10,9 @@ import { checkSignal } from '../../base/abort.ts'
 import { sleep } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
-import { join, tableName } from '../../disk/files.ts'
 import type { TableFile } from '../../engine/tree/version.ts'
 import { readBytes } from '../buckets/chunks.ts'
-import type { CopySource } from './source.ts'
+import { type CopySource, placeOfTable, type TablePlace } from './source.ts'
 import { checkTableSize, verifyTableOn } from './tables.ts'
 
 const stretchBytes = 4 << 20
@@ -75,12 +74,12 @@ export class TableReads {
 
   /** The stored bytes of a table. It throws instead of ending if they are damaged. */
   async *chunksOf(table: TableFile): AsyncGenerator<Buffer> {
-    const { disk, directory } = this.#source
-    const path = join(directory, tableName(table.number))
+    const place = placeOfTable(this.#source, table)
+    const { disk, path } = place
     const fileBytes = disk.storedBytes(table.fileBytes)
     let from = 0
     for (let offset = 0, isLast = false; !isLast;) {
-      const chunk = await this.#read(path, offset)
+      const chunk = await this.#read(place, offset)
       offset += chunk.length
       isLast = chunk.length < readBytes
       // Only an encrypted file is longer than its table.
@@ -94,12 +93,12 @@ export class TableReads {
     }
   }
 
-  #read(path: string, offset: number): Promise<Buffer> {
+  #read({ disk, path }: TablePlace, offset: number): Promise<Buffer> {
     const reading = this.#turn.then(async () => {
       if (this.#pauseMs > 0) await sleep(keepAliveTimers, this.#pauseMs, this.#signal)
       checkSignal('The backup', this.#signal)
       const startMs = timers.monotonicMs()
-      const chunk = await this.#source.disk.stored.readRange(path, offset, readBytes)
+      const chunk = await disk.stored.readRange(path, offset, readBytes)
       this.#pauseMs = this.#rate.noteRead(chunk.length, startMs, timers.monotonicMs())
       return chunk
     })

@@ -2,11 +2,10 @@
 
 import native from '#native'
 import { toVarveError, VarveError } from '../../base/errors.ts'
-import { join, tableName } from '../../disk/files.ts'
 import { type Disk, isLinkRefused } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
 import type { TableFile } from '../../engine/tree/version.ts'
-import type { CopySource } from './source.ts'
+import { type CopySource, placeOfTable } from './source.ts'
 
 interface Cancellable {
   readonly signal?: AbortSignal | undefined
@@ -36,9 +35,10 @@ export async function linkFile(disk: Disk, from: string, target: Disk, to: strin
  * The table with the identity and the size of its stored bytes. An encrypted table has other bytes each time it is sealed,
  * so the random id with which its pages begin is part of that identity.
  */
-export async function storedTable({ disk, directory }: CopySource, table: TableFile): Promise<TableFile> {
+export async function storedTable(source: CopySource, table: TableFile): Promise<TableFile> {
+  const { disk, path } = placeOfTable(source, table)
   if (disk.key === undefined) return table
-  const fileId = await disk.stored.readRange(join(directory, tableName(table.number)), 0, 8)
+  const fileId = await disk.stored.readRange(path, 0, 8)
   return {
     ...table,
     id: table.id.map((byte, at) => byte ^ (fileId[at] ?? 0)),
@@ -54,15 +54,14 @@ export async function copyTable(
   to: string,
   cancellation: Cancellable
 ): Promise<number> {
-  const { disk, engine } = source
-  const from = join(source.directory, tableName(table.number))
+  const { disk, path: from } = placeOfTable(source, table)
   const { bytes, crc } = await disk.stored.copyFile(from, target.stored, to, cancellation.signal)
   checkTableSize(from, disk.storedBytes(table.fileBytes), bytes)
   try {
     await target.withKey(disk.key, (copy) => verifyTableOn(copy, to, table, cancellation))
   } catch (error) {
     // If the original is damaged as well, the error names the original.
-    await verifyTableFile(engine, from, table, cancellation)
+    await verifyTableOn(disk, from, table, cancellation)
     throw error
   }
   return crc

@@ -70,7 +70,7 @@ async function withDatabase<Result>(
 }
 
 /**
- * Checks the content with a read-only open, which must not change any file, with a writable one, after a compaction,
+ * Checks the content with a read-only open and its backup, which must not change any file, with a writable one, after a compaction,
  * and after new writes and another open.
  */
 async function check(
@@ -80,6 +80,10 @@ async function check(
 ): Promise<void> {
   const before = filesOf(directory)
   expect(await withDatabase(directory, { ...options, readOnly: true }, linesOf)).toEqual(expected)
+  const [backups, restored] = [scratch(), scratch()]
+  await withDatabase(directory, { ...options, readOnly: true }, (db) => db.backup(backups))
+  await restore(backups, restored, { ...(options.encryptionKey && { storageKey: options.encryptionKey }) })
+  expect(await withDatabase(restored, options, linesOf)).toEqual(expected)
   expect(filesOf(directory)).toEqual(before)
 
   await withDatabase(directory, options, async (db) => {

@@ -147,8 +147,8 @@ async function cleanUp(disk: Disk, directory: string, keepsTables = false): Prom
   await leaveRestore(disk, directory, keepsTables)
 }
 
-// A drive that is not mounted must not pass for an empty archive.
-async function checkMounted(outside: Disk, url: string): Promise<void> {
+/** A drive that is not mounted must not pass for an empty archive. */
+export async function checkMounted(outside: Disk, url: string): Promise<void> {
   const location = parseLocation(url)
   if (location.kind !== 'file' || (await outside.statIfThere(parentOf(location.path))) !== undefined) return
   const text = `The archive ${location.url} cannot be reached: ${parentOf(location.path)} is missing. Mount or create it.`

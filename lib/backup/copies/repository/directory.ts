@@ -6,12 +6,12 @@ import { invalid } from '../../../base/errors.ts'
 import { limitAccess } from '../../../disk/access.ts'
 import { refuseBuildOutput } from '../../../disk/build-output.ts'
 import { lockDirectory, makeDirectories } from '../../../disk/directory.ts'
-import { join, parseName, tableName, temporaryName, withoutUsersKey } from '../../../disk/files.ts'
+import { join, parseName, temporaryName, withoutUsersKey } from '../../../disk/files.ts'
 import { type Disk, isNotFound } from '../../../disk/fs.ts'
 import { otherStoreAt, otherStoreError } from '../../../disk/other-stores.ts'
 import type { TableFile } from '../../../engine/tree/version.ts'
 import { refuseEncrypted } from '../../buckets/encryption.ts'
-import type { CopySource } from '../source.ts'
+import { type CopySource, placeOfTable } from '../source.ts'
 import { copyTable } from '../tables.ts'
 import { type Access, cataloguePattern, noBackups, type RepositoryFiles, type StoredFile } from './files.ts'
 
@@ -116,8 +116,9 @@ export class DirectoryFiles implements RepositoryFiles {
   }
 
   // A file gets its name only after it was verified.
-  async compareTable(name: string, { disk, directory }: CopySource, table: TableFile): Promise<number | undefined> {
-    const { crc } = await disk.stored.checksumFile(join(directory, tableName(table.number)), this.#signal)
+  async compareTable(name: string, source: CopySource, table: TableFile): Promise<number | undefined> {
+    const { disk, path } = placeOfTable(source, table)
+    const { crc } = await disk.stored.checksumFile(path, this.#signal)
     return (await this.checksum(name))?.crc === crc ? crc : undefined
   }
 

@@ -20,7 +20,7 @@ export const abandonedMs = 300_000
 const releaseMs = 1000
 /** A renewal does not wait through an outage, because the next one follows. */
 const renewalAttempts = 5
-const leasePattern = /^(add|remove)-[\da-f]{24}$/
+export const leasePattern: RegExp = /^(add|remove)-[\da-f]{24}$/
 const lapse = 'LeaseRanOut'
 const lapsesMax = 2
 

@@ -60,7 +60,7 @@ export const storedNameOfId = (id: string): string => `tables/${id}.sst`
 export const storedName = ({ id }: TableFile): string => storedNameOfId(idText(id))
 export const catalogueName = (id: number): string => `backups/${String(id).padStart(6, '0')}.catalogue`
 /** Other files may belong to another program that uses the same prefix. */
-const removablePattern = /^tables\/[\da-f]{32}\.sst(\.tmp)?$|^backups\/\d+\.catalogue\.tmp$/
+export const removablePattern: RegExp = /^tables\/[\da-f]{32}\.sst(\.tmp)?$|^backups\/\d+\.catalogue\.tmp$/
 /** An interrupted backup that has stored no table for this long is abandoned. */
 const resumableMs = 2 * 86_400_000
 /** Limits the catalogues that are read from a bucket at once. */

@@ -288,14 +288,6 @@ describe('refused arguments', () => {
     expect(await codeOf(() => db.checkpoint(join(path, 'db')))).toBe('VARVE_LOCKED')
     expect(await codeOf(() => verify(join(path, 'db')))).toBe('VARVE_LOCKED')
   })
-
-  test('a read-only database', async () => {
-    const path = scratch()
-    await (await open(join(path, 'db'))).close()
-    await using db = await open(join(path, 'db'), { readOnly: true })
-    expect((await failureOf(() => db.checkpoint(join(path, 'copy')))).code).toBe('VARVE_READ_ONLY')
-    expect((await failureOf(() => db.backup(join(path, 'copy')))).code).toBe('VARVE_READ_ONLY')
-  })
 })
 
 describe('cancellation and progress', () => {
