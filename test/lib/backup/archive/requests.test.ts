@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { Chain, logObjectName } from '../../../../lib/backup/archive/log/chain.ts'
 import type { Archiver } from '../../../../lib/backup/archive/writer/archiver.ts'
 import { timers } from '../../../../lib/base/timers.ts'
+import { Database } from '../../../../lib/database/database.ts'
 import { archiveSpans, backups, pruneBackups, verifyBackup } from '../../../../lib/index.ts'
 import { becomeMember, type Member, openMember } from '../../../../lib/member/member.ts'
 import { foldersIn } from '../../../../server/cluster/shards/copies/folders.ts'
@@ -125,7 +126,8 @@ test('an idle writer sends less than 50 000 requests a month', async () => {
   const rounds = steppedRounds(15_000)
   const world = await archiveWorld()
   const path = await withBases(world, 'a')
-  const [, db] = await Promise.all([rounds.paused(), world.open(path, { intervalMs: 15_000 })])
+  const db = await world.open(path, { intervalMs: 15_000 })
+  await Promise.all([rounds.paused(), Database.componentsOf(db).activation.activate()])
   world.s3.requests.length = 0
   await rounds.run(120)
   expect(world.s3.requests.length * 48 * 30).toBeLessThan(50_000)
