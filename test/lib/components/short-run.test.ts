@@ -286,6 +286,16 @@ describe('indexes', () => {
     })
   })
 
+  test('with shared, the close of a process that is not the owner waits for its build', async () => {
+    await using owner = await open(scratchInMemory(), { shared: true })
+    await fill(owner)
+    const other = await open(owner.path, { shared: true })
+    declarations.field(other)
+    await other.close({ timeoutMs: Number.POSITIVE_INFINITY })
+    await using reader = await open(owner.path, { readOnly: true })
+    expect(await declarations.field(reader).count()).toBe(count)
+  })
+
   test('the first put starts the interrupted build of a unique index, and waits for it', async () => {
     const declare = (db: Database) => db.space('users').index('key', (text) => text, { unique: true })
     const series = await interrupted(declare)
