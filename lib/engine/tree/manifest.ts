@@ -5,8 +5,8 @@
 //   5d3c9f10 {"format":5,"add":[],"flushed":{"index":0,"term":0,"timeMs":0,"sequence":0},"syncedIndex":0,"nextNumber":1}
 //
 // It also has the stored `options` and the `lineage`. Versions up to 0.2.0 ignore both, and leave them out of the
-// manifests that they write. Versions up to 0.8.0 do the same with `timeAnchor`, and with `session`, which adds one
-// session to the lineage.
+// manifests that they write. Versions up to 0.8.0 do the same with `timeAnchor`, `archiveMark`, and `session`, which adds
+// one session to the lineage.
 //
 // CURRENT names the current manifest. A new one is written like this: create → write → sync → CURRENT.tmp → sync →
 // rename → sync the directory. An invalid last line is a torn append and is ignored; any other invalid line is damage.
@@ -51,7 +51,7 @@ export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'
   readonly keyLast: string
 }
 
-interface EditLine extends Pick<VersionEdit, 'options' | 'lineage' | 'session' | 'timeAnchor'> {
+interface EditLine extends Pick<VersionEdit, 'options' | 'lineage' | 'session' | 'timeAnchor' | 'archiveMark'> {
   /** 'encrypted' is that of a key line, which an encrypted disk does not show. */
   readonly format?: number | 'encrypted'
   readonly add?: readonly TableLine[]
@@ -100,7 +100,8 @@ function encodeEdit(edit: VersionEdit, format?: number): Pausing<Buffer> {
     options: edit.options,
     lineage: edit.lineage,
     session: edit.session,
-    timeAnchor: edit.timeAnchor
+    timeAnchor: edit.timeAnchor,
+    archiveMark: edit.archiveMark
   }
   return encodeListLine(line, 'add', edit.add, lineOfTable)
 }
@@ -130,6 +131,7 @@ function editOf({ line, add }: DecodedLine): VersionEdit {
     lineage: line.lineage,
     session: line.session,
     timeAnchor: line.timeAnchor,
+    archiveMark: line.archiveMark,
     dataFormat: dataFormatOf(Number(line.format))
   }
 }
@@ -243,14 +245,14 @@ export const encodeState = (version: Version, nextNumber: number): Buffer =>
   atOnce(encodeStateSteps(version, nextNumber))
 
 export function* encodeStateSteps(version: Version, nextNumber: number): Pausing<Buffer> {
-  const { levels, flushed, syncedIndex, member, options, lineage, timeAnchor } = version
+  const { levels, flushed, syncedIndex, member, options, lineage, timeAnchor, archiveMark } = version
   const add: PlacedTable[] = []
   for (const [level, tables] of levels.entries()) {
     for (const table of tables) if (add.push({ level, table }) % (8 * tablesPerStep) === 0) yield
   }
   const of = member === undefined ? {} : { member }
   return yield* encodeEdit(
-    { add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage, timeAnchor },
+    { add, remove: [], flushed, syncedIndex, nextNumber, ...of, options, lineage, timeAnchor, archiveMark },
     version.dataFormat ?? firstFormat
   )
 }

@@ -126,6 +126,7 @@ export interface VersionEdit {
   /** A session to add to the lineage. */
   readonly session?: Session | undefined
   readonly timeAnchor?: TimeAnchor | undefined
+  readonly archiveMark?: string | undefined
   readonly dataFormat?: DataFormat | undefined
 }
 
@@ -137,6 +138,8 @@ export interface Version {
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
   readonly timeAnchor?: TimeAnchor | undefined
+  /** @see backup/archive/writer/mark.ts */
+  readonly archiveMark?: string | undefined
   /** Missing means 1. */
   readonly dataFormat?: DataFormat | undefined
 }
@@ -317,6 +320,7 @@ function withState(version: Version, edit: VersionEdit, levels: Levels): Version
     lineage:
       edit.lineage ?? (edit.session ? version.lineage && plusSession(version.lineage, edit.session) : version.lineage),
     timeAnchor: edit.timeAnchor ?? version.timeAnchor,
+    archiveMark: edit.archiveMark ?? version.archiveMark,
     dataFormat: laterFormat(version.dataFormat, edit.dataFormat)
   }
 }
