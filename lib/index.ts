@@ -76,6 +76,7 @@ export type { MemberEncoding } from './collections/calls/collections.ts'
 export { createMemoryBudget } from './components/memory-budget.ts'
 export type { Stats } from './components/stats.ts'
 export type { Database } from './database/database.ts'
+export type { Migration } from './database/migrations.ts'
 export { open, type TemporaryOptions } from './database/open.ts'
 export type { Space } from './database/space.ts'
 export type {

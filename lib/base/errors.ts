@@ -31,6 +31,7 @@ export const errorCodes = {
   VARVE_HISTORY_GONE:
     'A change feed or an archive needs changes that were removed from the log, or that belong to another history.',
   VARVE_ARCHIVE_CONFLICT: 'Another database writes to the archive, so this one refuses writes.',
+  VARVE_MIGRATION_MISMATCH: 'The database has had a migration that the program lacks, or has in another place.',
   VARVE_ENCODING_MISMATCH: 'Stored bytes do not fit the encoding that they are read with.',
   VARVE_BUCKET: 'A bucket cannot be reached or has refused a request, or there are no credentials for it.',
   VARVE_ENCRYPTION_KEY: 'The encryption key is wrong or missing, or was given for data that is not encrypted.',

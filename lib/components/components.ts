@@ -106,6 +106,8 @@ export class Components {
   readonly orphanGcPasses = new Set<Promise<void>>()
   /** @see Database.skipUnbuiltIndexes */
   skipsUnbuiltIndexes = false
+  /** In an owner: identifies the thread or process that is running the steps of a migration (migrating.ts). */
+  migrationRunner: unknown
   archiver: Archiver | undefined
   /** These two are undefined until a space gets a bound. */
   evictors: Evictors | undefined

@@ -23,6 +23,7 @@ import type { Writer, WriterContext } from '../engine/write/writer.ts'
 import type { CacheBounds } from '../eviction/types.ts'
 import type { Declarations } from '../indexes/local/indexed-space.ts'
 import type { CompressionName } from '../options/options.ts'
+import type { Migrating } from './migrating.ts'
 import type { Stats } from './stats.ts'
 
 export interface OpenMode {
@@ -31,6 +32,8 @@ export interface OpenMode {
   readonly admin: Admin
   /** Keeps the declared indexes where another process may have to build them. */
   readonly declarations?: Declarations
+  /** Is set if another thread or process may be the owner. */
+  readonly migrating?: Migrating
   /** Is set if another open of this thread has created the engine, and this one reads the same tree. */
   readonly treeOf?: { readonly tree: LsmTree; readonly cacheSize: CacheSizing } | undefined
   /** Only in a sharing process: whether it is the owner, and so has further components for the files. */

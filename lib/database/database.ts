@@ -4,7 +4,7 @@ import native from '#native'
 import { type Backup, type BackupOptions, backup } from '../backup/copies/backup.ts'
 import { type Checkpoint, type CheckpointOptions, checkpoint } from '../backup/copies/checkpoint.ts'
 import { unlessInterrupted } from '../base/abort.ts'
-import { checkArguments } from '../base/arguments.ts'
+import { checkArguments, checkFurther } from '../base/arguments.ts'
 import type { DataFormat } from '../base/data-format.ts'
 import { invalid, type VarveError } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
@@ -36,6 +36,7 @@ import { compressionOf } from '../options/options.ts'
 import { isUnset, unsetKey } from '../options/unset-keys.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
+import { type Migration, Migrator } from './migrations.ts'
 import { ofDatabase } from './parameters.ts'
 import { Space } from './space.ts'
 import type { SpaceOptions } from './space-options.ts'
@@ -364,6 +365,22 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
       const result = work(new Transaction<Key, Value>(components, attempt, this) as TransactionOf<Key, Value>)
       return unlessInterrupted(Promise.resolve(result), components.byClosing)
     }, options)
+  }
+
+  /**
+   * Runs the steps that the database has not had yet, in their order, and records each one when it has ended. A step that
+   * was interrupted or has thrown runs again at the next call. Of several threads or processes, one runs the steps and
+   * the others wait. With nothing to do, the call only reads. Resolves to the names of the steps that this call has run.
+   *
+   * @throws VarveError: VARVE_MIGRATION_MISMATCH (if the recorded steps are not the first ones of the list),
+   *   VARVE_READ_ONLY, VARVE_MEMBER, VARVE_CLOSED; and what a step throws
+   * @example
+   * await db.migrate([{ name: 'remove drafts', run: (db) => db.clear({ prefix: 'draft:' }) }])
+   */
+  async migrate(steps: readonly Migration<Key, Value>[], ...further: []): Promise<string[]> {
+    this.components.checkOpen()
+    checkFurther('migrate', further)
+    return new Migrator(this, this.components, steps).run()
   }
 
   /**

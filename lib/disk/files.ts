@@ -30,6 +30,8 @@ export const positionName = 'POSITION'
 export const markName = '.attempt'
 export const stoppedName = (hash: number): string => `.stopped-${hash.toString(16).padStart(8, '0')}`
 export const isGuardName = (name: string): boolean => name === markName || /^\.stopped-[0-9a-f]{8}$/.test(name)
+/** Is locked while the steps of a migration run. It stays afterwards, and is 'foreign', too. */
+export const migrationLockName = '.migration-lock'
 /** Describes the cluster that a member belongs to; the server writes it. */
 export const clusterFileName = 'cluster.json'
 /** Exists while the database is restored. */

@@ -85,6 +85,7 @@ const rules = [
   ],
   // The command line uses this without the addon, too.
   ['temporary', /^lib\/database\/temporary-directory$/],
+  ['migrations', /^lib\/(database\/migrations|components\/migrating)$/],
   ['load', /^lib\/(engine\/load\/|database\/load$)/],
   // The client checks declarations without the addon.
   ['declarations', /^lib\/indexes\/model\/(conditions|declaration|page-cursors|vector)$/],

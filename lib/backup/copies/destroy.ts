@@ -10,6 +10,7 @@ import {
   isSocketName,
   join,
   keyNames,
+  migrationLockName,
   parseName,
   positionName,
   withoutUsersKey
@@ -53,6 +54,7 @@ function filesOf(names: readonly string[]): string[] {
         isSocketName(name) ||
         isGuardName(name) ||
         name === positionName ||
+        name === migrationLockName ||
         !['foreign', 'lock'].includes(parseName(name).kind)
     )
     .sort((a, b) => rankOf(a) - rankOf(b))

@@ -8,7 +8,8 @@ import { CacheMiss, putFlags, type Range, type Source } from '../../base/source.
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
 import type { Fetches, Slices } from '../../engine/write/derived.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
-import type { IndexSource } from '../model/document.ts'
+import { isRefusal } from '../model/definition.ts'
+import { type IndexSource, ValueDocument } from '../model/document.ts'
 import type { Sink } from '../model/sink.ts'
 import { Derivation } from '../write/derive.ts'
 import type { LiveIndex } from './live-index.ts'
@@ -79,6 +80,26 @@ export function changesOfCollection(before: IndexSource, workspace: Workspace, k
     forget: () => latest.forget()
   }
   return { before, after: withSource(before, source), keys: [key], ranges: [] }
+}
+
+/** Returns the error of the first put whose value an index by function refuses. */
+export function firstRefusal(
+  { space, definition }: LiveIndex,
+  operations: readonly LoggedOperation[]
+): Error | undefined {
+  try {
+    for (const operation of operations) {
+      if (operation.type !== 'put' || operation.space !== space.id || operation.isTyped) continue
+      const { buffer, byteOffset, length } = operation.value as Uint8Array
+      definition.attributes[0]?.termsOf(
+        new ValueDocument(textOf(operation.key), Buffer.from(buffer, byteOffset, length))
+      )
+    }
+  } catch (error) {
+    if (isRefusal(error)) return error
+    throw error
+  }
+  return undefined
 }
 
 /** With `fetches`, a CacheMiss starts its fetch, so all keys are fetched together. Anything else is thrown. */

@@ -2,6 +2,8 @@
 // declared in this process. If it is unique, puts are refused. Any other write marks it as incomplete, and its next
 // declaration builds it again. An index by field or a schema is declared from its record: by a writer when it opens the
 // database, by a reader at the first use.
+//
+// During a migration, a write also passes a unique index without its function, and an index whose function fails on it.
 
 import { noop } from '../../base/empty.ts'
 import { invalid, isArchiveConflict, VarveError } from '../../base/errors.ts'
@@ -34,7 +36,7 @@ import { sinkOf } from '../model/sink.ts'
 import { everything } from '../model/spans.ts'
 import { isNewValue, undeclaredError } from '../write/refusals.ts'
 import { allowWorkOn } from '../write/work.ts'
-import { changesOf, changesOfCollection, deriveChanges, noteMiss } from './batch-changes.ts'
+import { changesOf, changesOfCollection, deriveChanges, firstRefusal, noteMiss } from './batch-changes.ts'
 import { hasMark, isStoredAsUnique, readRecords, recordsNow } from './catalog.ts'
 import { LiveIndex } from './live-index.ts'
 import { agreesWithFunction, agreesWithIndex } from './sample.ts'
@@ -114,6 +116,26 @@ export class IndexedSpace implements Derived {
       if (!isInterrupted || definition.declaration !== undefined) continue
       const text = `The build of the index '${definition.name}' takes longer than close waits, and starts over in each run. Await index.ready in one run, give close a longer timeoutMs, or use an index by field.`
       logWarning(context.settings, text)
+    }
+  }
+
+  /** The indexes by function that this database has declared. */
+  static byFunction(context: IndexContext): LiveIndex[] {
+    const all = IndexedSpace.#all(context).flatMap((one) => one.#shared?.of(one.space) ?? [...one.#live.values()])
+    return all.filter(({ definition }) => definition.keysOf !== undefined)
+  }
+
+  /** Declares the indexes by function again that have failed, because a migration has changed their entries since. */
+  static redeclareFailed(context: Context): void {
+    const { readOnly, attach } = context.settings
+    if (context.isClosed || readOnly || (attach && context.declarations === undefined)) return
+    for (const live of IndexedSpace.byFunction(context)) {
+      try {
+        if ((live.failure ?? live.refusal) === undefined) continue
+        live.successor = IndexedSpace.of(context, live.space).declare(live.definition)
+      } catch (error) {
+        report(context, `building the index '${live.record.name}'`, error)
+      }
     }
   }
 
@@ -496,6 +518,8 @@ export class IndexedSpace implements Derived {
     const indexes: LiveIndex[] = []
     for (const record of records) {
       const live = this.#live.get(record.name)
+      const mayPass = record.definition === undefined && this.store.context.migrationRunner !== undefined
+      if (mayPass && live !== undefined) live.failure ??= passedIndexError(record.name, firstRefusal(live, operations))
       if (live !== undefined && live.failure === undefined) {
         if (live.isInterrupted && live.definition.isUnique && hasPuts) throw interruptedBuildError(record.name)
         if (live.diskFault !== undefined && live.blocksPuts && hasPuts && batch.puts > 0)
@@ -504,9 +528,10 @@ export class IndexedSpace implements Derived {
         if (live.isStored) indexes.push(live)
         continue
       }
-      if (hasPuts && live === undefined && record.definition === undefined)
+      const needsCheck = hasPuts && !mayPass
+      if (needsCheck && live === undefined && record.definition === undefined)
         this.#checkUndeclared(record, operations, source)
-      else if (hasPuts && batch.puts > 0 && !this.store.context.skipsUnbuiltIndexes)
+      else if (needsCheck && batch.puts > 0 && !this.store.context.skipsUnbuiltIndexes)
         this.#checkUnmaintained(record, live)
       if (!isOutdatedIn(source, systemSpace, record.id)) noteOutdated(sinkOf(batch), systemSpace, record.id)
     }
@@ -556,6 +581,14 @@ export const droppedIndexError = (name: string): VarveError =>
   new VarveError(
     'VARVE_CLOSED',
     `The index '${name}' was dropped or replaced. Call index('${name}', …) again to get the present one.`
+  )
+
+const passedIndexError = (name: string, cause: Error | undefined): VarveError | undefined =>
+  cause &&
+  new VarveError(
+    'VARVE_CLOSED',
+    `The index '${name}' cannot be read until the migration has ended, which has written past it: ${cause.message}`,
+    { cause }
   )
 
 const interruptedBuildError = (name: string): VarveError =>

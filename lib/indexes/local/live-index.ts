@@ -54,6 +54,8 @@ export class LiveIndex implements StoredIndex {
   failure: Error | undefined
   /** The error for an entry that the index has refused. The index is still maintained, but it is not read. */
   refusal: Error | undefined
+  /** The declaration that has replaced this failed one after a migration. The program's objects go on with it. */
+  successor: LiveIndex | undefined
   /** The fault of the disk that has suspended the build, until the build has ended. Writes still maintain the index. */
   diskFault: Error | undefined
   /** The sequence of the mark 'complete'. Snapshots from this sequence on show the whole index. */

@@ -45,7 +45,7 @@ const asText = valueEncodingOf(lenientUtf8)
 /** The reads of a secondary index. They wait until it is built. `Wanted` is the type of its keys. */
 export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
   readonly #scope: Scope
-  readonly #live: LiveIndex
+  #live: LiveIndex
 
   /** @internal */
   constructor(scope: Scope, live: LiveIndex) {
@@ -60,11 +60,12 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
 
   /** @internal */
   get live(): LiveIndex {
+    while (this.#live.successor !== undefined) this.#live = this.#live.successor
     return this.#live
   }
 
   get name(): string {
-    return this.#live.record.name
+    return this.live.record.name
   }
 
   /** Resolves to the value of the first entry that has this index key, or to undefined if there is none. A unique index by field refuses null. */
@@ -77,8 +78,8 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     try {
       if (options !== undefined) checkArguments(ofLookup, options, ...further)
       const value = options === undefined && this.#scope.transaction === undefined ? this.#getNow(key) : diskNeeded
-      if (value !== diskNeeded) return this.#live.store.context.turn.answer(value as Found | undefined, 2)
-      const { isUnique, fields } = this.#live.definition
+      if (value !== diskNeeded) return this.live.store.context.turn.answer(value as Found | undefined, 2)
+      const { isUnique, fields } = this.live.definition
       if (isUnique && fields !== undefined && hasNull(key)) throw invalid(nullLookupText(this.name))
       // It returns no key, so one that is not UTF-8 must not make it fail.
       const { kind } = encodingsOf(options, this.#scope.encodings).keyEncoding
@@ -88,7 +89,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
         eq: key as IndexKey,
         limit: 1
       }
-      return new IndexIterator<unknown, Found>(this.#scope, this.#live, first, true).all().then(([entry]) => entry?.[1])
+      return new IndexIterator<unknown, Found>(this.#scope, this.live, first, true).all().then(([entry]) => entry?.[1])
     } catch (error) {
       return Promise.reject(error)
     }
@@ -96,7 +97,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
 
   // Looks a key up without waiting, or returns `diskNeeded`. Both reads happen in one turn, so they need no snapshot.
   #getNow(key: unknown): unknown {
-    const live = this.#live
+    const live = this.live
     const { store } = live
     live.check()
     if (!live.isComplete || !live.isOrphanFree || !store.context.order.isApplied(live.space)) return diskNeeded
@@ -113,7 +114,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
   // Returns the term of an index key; undefined if it needs an iterator, to check the document, to find nulls, or to report an error.
   #termOf(key: unknown): string | Buffer | undefined {
     try {
-      this.#live.definition.checkWanted(key)
+      this.live.definition.checkWanted(key)
       const ascii = asciiTermOf(key)
       if (ascii !== undefined && ascii.length <= keptLength) return ascii
       return hasNull(key) || needsDigits(key) || mayMeetStandIn(key) ? undefined : termBytesOf(key)
@@ -125,7 +126,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
   // Returns the primary key of a term. It prefers a string, which is cheaper than a Buffer, and which has the same
   // bytes unless it contains the replacement character.
   #holderOf(term: string | Uint8Array): unknown {
-    const { indexReader } = this.#live
+    const { indexReader } = this.live
     if (this.#scope.encodings.keyEncoding.isText) {
       const text = indexReader.get(term, asText, -1, 0, tiers.noWait)
       if (typeof text !== 'string' || !text.includes('\ufffd')) return text
@@ -142,7 +143,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     ...further: []
   ): IndexIterator<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>> {
     checkFurther('iterator of an index', further)
-    return new IndexIterator(this.#scope, this.#live, options as AnyIndexOptions)
+    return new IndexIterator(this.#scope, this.live, options as AnyIndexOptions)
   }
 
   /** Resolves to the number of entries that have an index key in a range. */
@@ -150,7 +151,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     checkFurther('count of an index', further)
     checkOptions(`A count of the index '${this.name}'`, options, [...rangeNames, 'snapshot', 'signal'])
     const { snapshot, signal, ...range } = withInherited(options) as IndexRange & LookupOptions
-    this.#live.check()
+    this.live.check()
     const where = { [this.name]: range }
     return countMatches(this.#scope, { where, ...(snapshot && { snapshot }), ...(signal && { signal }) })
   }

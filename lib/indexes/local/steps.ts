@@ -96,6 +96,8 @@ export class StepRunner {
       while (this.#isPaused) await sleep(timers, 1)
       this.#check()
       writer.drainSync()
+      // One of these writes may have passed the index.
+      this.#check()
       let made: { result: Result } | undefined
       const fill = (batch: Batch): Batch => {
         made = { result: this.#run(step, batch, fetches >= fetchesMax) }

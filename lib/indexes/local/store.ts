@@ -37,6 +37,8 @@ export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings
   /** The running background work, for which closing waits. */
   readonly orphanGcPasses: Set<Promise<void>>
   readonly skipsUnbuiltIndexes: boolean
+  /** Is set while the steps of a migration run. */
+  readonly migrationRunner: unknown
   readonly emit: Emit
   readonly dispatcher: { readonly source: OwnerLog }
   /** The orphan GC of collections. It and the steps of indexes pause while a server holds its write lock. */

@@ -80,6 +80,7 @@ export type NoticeToOwner =
       readonly durability: Durability
       readonly rank: number
       readonly isOpening: boolean
+      readonly isMigrating: boolean
     }
   | { readonly notice: 'functions'; readonly functions: readonly SentIndex[]; readonly claims: readonly IndexClaim[] }
   | { readonly notice: 'ping' | 'closing' }

@@ -273,9 +273,10 @@ export class OwnerIndexes {
   refusalsFor(from: Declarer): Refusals | undefined {
     if (this.#unrestricted.has(from)) return undefined
     if (this.#suspendedOf(from).some(({ failure }) => failure !== undefined)) this.restore()
+    const isMigrating = this.#components.migrationRunner === from
     const refusals = new Map<KnownSpace, { error: Error; coversHashes: boolean }>()
     for (const { index, knownSpace, hasOtherKeys } of this.#declarationsOf(from)) {
-      if (index.options.unique !== true) continue
+      if (index.options.unique !== true || (isMigrating && index.fields === undefined)) continue
       const coversHashes = index.options.hashes !== undefined || refusals.get(knownSpace)?.coversHashes === true
       const refuse = (error: Error): unknown => refusals.set(knownSpace, { error, coversHashes })
       const changer = [...this.#changing].find(([changed]) => indexKey(changed) === indexKey(index))?.[1]
@@ -285,7 +286,7 @@ export class OwnerIndexes {
         refuse(otherKeysError(index.name))
     }
     if (refusals.size > 0) return refusals
-    this.#unrestricted.add(from)
+    if (!isMigrating) this.#unrestricted.add(from)
     return undefined
   }
 

@@ -245,6 +245,7 @@ export class Owner {
     // An `open` ends the refusal of writes, as it does without `shared`. It also needs POSITION at once.
     if (message.isOpening && (this.components.writer.failure !== undefined || !this.#hasPosition()))
       this.leaveInBackground()
+    if (message.isMigrating && !peer.isGone) void this.#requests.beginMigration(peer)
     peer.rank = message.rank
     peer.durability = message.durability
     // A write that passed the declaration of an index would leave it incomplete, or break its uniqueness.

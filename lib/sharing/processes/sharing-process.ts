@@ -23,6 +23,7 @@ import { Link } from '../rpc/link.ts'
 import { receivedError } from '../rpc/messages.ts'
 import { RemoteCaches } from '../rpc/remote-caches.ts'
 import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
+import { RemoteMigrating } from '../rpc/remote-migrating.ts'
 import { RemoteSource } from '../rpc/remote-source.ts'
 import { DeclaredIndexes } from './declared-indexes.ts'
 import type { IndexClaim, News, SentIndex, Task, TaskCall } from './messages.ts'
@@ -82,6 +83,7 @@ class SharingProcess implements AccessRules, MirrorUser {
   readonly #components: Components
   readonly #link: Link
   readonly #source: RemoteSource
+  readonly #migrating: RemoteMigrating
   readonly #mirror: Mirror
   readonly #election: OwnerElection
   readonly #admin: RemoteAdmin
@@ -113,6 +115,7 @@ class SharingProcess implements AccessRules, MirrorUser {
       onReplies: (timeMs) => components.time.reach(timeMs)
     })
     this.#source = new RemoteSource(this.#link, components)
+    this.#migrating = new RemoteMigrating(this.#link)
     this.#mirror = found?.mirror ?? new Mirror(components)
     this.#shared = found
     this.#opens = candidacy.opens
@@ -132,6 +135,7 @@ class SharingProcess implements AccessRules, MirrorUser {
       access: this,
       admin: this.#admin,
       declarations: this.declarations,
+      migrating: this.#migrating,
       treeOf: found,
       isOwner: () => this.isOwner,
       load: () => this.#load(),
@@ -212,9 +216,10 @@ class SharingProcess implements AccessRules, MirrorUser {
     const { rank } = this.#election
     const { durability } = this.#components.settings
     const isOpening = this.#ownership.ownerPid === 0
+    const isMigrating = this.#migrating.isRunning
     this.#ownership = ownership
     this.#mirror.closePosition()
-    this.outbox.connect(wire, { notice: 'hello', functions, claims, durability, rank, isOpening }, isOwner)
+    this.outbox.connect(wire, { notice: 'hello', functions, claims, durability, rank, isOpening, isMigrating }, isOwner)
     if (this.#rest !== undefined) this.#endRest()
     this.#caches.noteOwner()
     callListener(() => this.#components.emit('owner-changed', ownership))

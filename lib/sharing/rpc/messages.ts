@@ -94,6 +94,12 @@ export type CacheCall =
     }
   | { readonly type: 'cacheReads'; readonly space: string; readonly hashes: readonly number[] }
 
+/** Begins or ends the steps of a migration (components/migrating.ts). */
+export interface MigrationCall {
+  readonly type: 'migration'
+  readonly isRunning: boolean
+}
+
 export interface SourceGreeting {
   readonly lineage: Lineage
   readonly start: number

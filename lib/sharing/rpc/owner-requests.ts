@@ -3,10 +3,12 @@
 import { noBytes } from '../../base/empty.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import type { History } from '../../changes/history.ts'
+import { beginMigration, endMigration, type MigrationContext } from '../../components/migrating.ts'
 import { type Operands, operandsInSlices } from './collection-messages.ts'
 import {
   type Answer,
   type CacheCall,
+  type MigrationCall,
   type Question,
   type Replies,
   type Requests,
@@ -20,9 +22,7 @@ import { OwnerCalls, type OwnerCallsContext, type ReceivedRequest, type Refusals
 import { OwnerSource } from './owner-source.ts'
 import { type CacheOwner, runCacheCall } from './remote-caches.ts'
 
-export interface OwnerRequestsContext extends OwnerCallsContext, CacheOwner {
-  readonly history: History
-}
+export type OwnerRequestsContext = OwnerCallsContext & CacheOwner & MigrationContext & { readonly history: History }
 
 interface Senders<Sender> {
   post(to: Sender, message: Replies | Answer, bytes: Uint8Array): void
@@ -77,7 +77,7 @@ export class OwnerRequests<Sender> {
     return this.#starting.then(() => this.#answering)
   }
 
-  receive(from: Sender, message: Requests | Question<SourceCall | CacheCall>, bytes: Buffer): void {
+  receive(from: Sender, message: Requests | Question<SourceCall | CacheCall | MigrationCall>, bytes: Buffer): void {
     this.#attached.add(from)
     if ('question' in message) void this.#answer(from, message)
     else
@@ -92,10 +92,27 @@ export class OwnerRequests<Sender> {
     this.#source.forget(from)
     for (const wait of this.#waits.get(from)?.values() ?? []) wait.abort()
     this.#waits.delete(from)
+    if (this.#context.migrationRunner === from) void this.#endMigration(from)
   }
 
-  async #answer(from: Sender, { question, call }: Question<SourceCall | CacheCall>): Promise<void> {
+  /** It takes effect within the call, unless an earlier runner still has to end. */
+  async beginMigration(from: Sender): Promise<void> {
+    this.#attached.add(from)
+    await beginMigration(this.#context, from)
+    if (!this.#attached.has(from)) await this.#endMigration(from)
+  }
+
+  async #endMigration(from: Sender): Promise<void> {
+    await this.answered
+    if (!this.#isClosed) await endMigration(this.#context, from)
+  }
+
+  async #answer(from: Sender, { question, call }: Question<SourceCall | CacheCall | MigrationCall>): Promise<void> {
     const run = async () => {
+      if (call.type === 'migration') {
+        await (call.isRunning ? this.beginMigration(from) : this.#endMigration(from))
+        return { bytes: noBytes }
+      }
       if (call.type !== 'cacheBound' && call.type !== 'cacheReads') return this.#source.run(from, call)
       await this.#starting
       runCacheCall(this.#context, call)

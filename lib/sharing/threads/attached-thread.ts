@@ -18,6 +18,7 @@ import { Link, ownerClosed } from '../rpc/link.ts'
 import { type CacheCall, ownerPort, sharedName } from '../rpc/messages.ts'
 import { RemoteCaches } from '../rpc/remote-caches.ts'
 import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
+import { RemoteMigrating } from '../rpc/remote-migrating.ts'
 import { RemoteSource } from '../rpc/remote-source.ts'
 
 // The bits of `native.catchUp`.
@@ -101,6 +102,7 @@ class AttachedThread implements AccessRules {
       access: this,
       // `checkNotAttached` refuses those of its calls that need the files.
       admin: new LocalAdmin(components),
+      migrating: new RemoteMigrating(this.#link),
       load: () => this.#greet(),
       close: async () => this.#close()
     }

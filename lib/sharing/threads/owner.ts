@@ -10,7 +10,7 @@ import type { FileGc } from '../../engine/tree/file-gc.ts'
 import type { LsmTree } from '../../engine/tree/lsm-tree.ts'
 import { OwnerRequests, type OwnerRequestsContext } from '../rpc/owner-requests.ts'
 
-export interface ThreadOwnerContext extends OwnerRequestsContext {
+export type ThreadOwnerContext = OwnerRequestsContext & {
   readonly engine: native.Engine
   readonly pins: Pins
   readonly tree: LsmTree

@@ -168,6 +168,11 @@ const provocations: Readonly<Record<ErrorCode, () => Promise<unknown>>> = {
     await using db = await open(scratch())
     return await db.put('k'.repeat(65_536), 'v')
   },
+  async VARVE_MIGRATION_MISMATCH() {
+    await using db = await open(scratch())
+    await db.migrate([{ name: 'a', run() {} }])
+    return await db.migrate([])
+  },
   async VARVE_SELF_CONFLICT() {
     await using db = await open(scratch())
     return await db.transaction(async (tx) => {

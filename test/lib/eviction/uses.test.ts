@@ -185,7 +185,7 @@ describe.each<[string, OpenOptions, OpenOptions | undefined]>([
 test('the methods of a database', async () => {
   const db = await opened()
   const uncalled = `space spaces dropSpace snapshot refresh resume transaction flush drain checkpoint backup flushArchive
-    backupToArchive takeOverArchive stats describe on off close discard skipUnbuiltIndexes randomBytes source runDecision writeBatch
+    backupToArchive takeOverArchive migrate stats describe on off close discard skipUnbuiltIndexes randomBytes source runDecision writeBatch
     confirm indexEntries prepareBatch prepareFormat pauseOrphanGc leaveExpiredFieldsIn ${methodsOf(db.space('other')).join(' ')}`
   await expectUses(db, { uses: {}, others: {}, uncalled }, new Set())
 })

@@ -114,8 +114,8 @@ const keyCalls: Record<string, unknown[]> = {
 const takesIndex = /^(get(?!Into)|has|ttl|del(Sync)?$|batch|persist|drop|transaction|call)/
 
 /** These select no entries. */
-const others = `backup backupToArchive checkpoint close connect describe drain flush flushArchive indexes off
-  on refresh resume snapshot space spaces stats takeOverArchive verify withIndexes`.split(/\s+/)
+const others = `backup backupToArchive checkpoint close connect describe drain flush flushArchive indexes migrate
+  off on refresh resume snapshot space spaces stats takeOverArchive verify withIndexes`.split(/\s+/)
 
 const ofSpace = ['lib/database/space.ts', 'lib/collections/calls/collections.ts']
 const methods: Record<HostName, string[]> = {

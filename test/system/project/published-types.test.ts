@@ -163,7 +163,7 @@ const client = await Client.connect()`
   const ofDatabases = [
     ...['backup', 'checkpoint', 'close', 'describe', 'drain', 'dropSpace', 'flush', 'health', 'off', 'on', 'path'],
     ...['backupToArchive', 'flushArchive', 'refresh', 'resume', 'snapshot', 'space', 'spaces', 'stats', 'transaction'],
-    'takeOverArchive'
+    ...['migrate', 'takeOverArchive']
   ]
   expect(members.get('space')).toEqual(database.filter((name) => !ofDatabases.includes(name)))
   expect(members.get('snapshot')).toEqual(['close', 'sequence', 'timeMs'])

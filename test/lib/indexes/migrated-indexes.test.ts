@@ -1,0 +1,135 @@
+// The steps of db.migrate beside indexes by function. The users have three shapes, and each function knows only one.
+import { describe, expect, test } from 'vitest'
+import type { Database, Migration } from '../../../lib/index.ts'
+import { open } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf } from '../support/databases.ts'
+import { modes, openAs } from '../support/modes.ts'
+import { join } from '../support/sharers.ts'
+
+type Db = Database<string, unknown> | Database
+interface User {
+  readonly mail?: string
+  readonly email?: string
+  readonly contact?: { readonly email: string }
+}
+
+const usersOf = (db: Db) => (db as Database).space<User>('users', { valueEncoding: 'json' })
+const byMail = (user: User) => (user.mail as string).toLowerCase()
+const byContact = (user: User) => (user.contact as { email: string }).email.toLowerCase()
+const count = 300
+
+function step<Value>(name: string, change: (user: User) => User | undefined): Migration<string, Value> {
+  const run = async (db: unknown) => {
+    const users = usersOf(db as Db)
+    for await (const key of users.keys()) await users.update(key, (user) => user && change(user))
+  }
+  return { name, run }
+}
+
+const stepsOf = <Value>() => [
+  step<Value>('rename', ({ mail }) => (mail === undefined ? undefined : { email: mail })),
+  step<Value>('nest', ({ email }) => (email === undefined ? undefined : { contact: { email } }))
+]
+
+/** A closed database with users of the first shape, and their index. */
+async function stored(unique: boolean): Promise<string> {
+  await using db = await open(scratch())
+  await usersOf(db).load(Array.from({ length: count }, (_, i) => [`u${i}`, { mail: `U${i}` }] as const))
+  await usersOf(db).index('email', byMail, { unique }).ready
+  return db.path
+}
+
+async function expectIndexed(db: Db, unique: boolean, index = usersOf(db).index('email')): Promise<void> {
+  await index.ready
+  expect([await index.get('u7'), await index.count()]).toEqual([{ contact: { email: 'U7' } }, count])
+  expect((await index.verify()).ok).toBe(true)
+  await expect(usersOf(db).put('old', { mail: 'x' })).rejects.toThrow("The index 'email' cannot take")
+  if (!unique) return
+  expect((await failureOf(() => usersOf(db).put('twin', { contact: { email: 'u7' } }))).code).toBe(
+    'VARVE_DUPLICATE_KEY'
+  )
+}
+
+describe.each(modes.flatMap((mode) => [false, true].map((unique) => ({ mode, unique }))))(
+  'in $mode, unique: $unique',
+  ({ mode, unique }) => {
+    test('steps write past an undeclared index', async () => {
+      const { db, owner } = await openAs(mode, {}, await stored(unique))
+      await db.migrate(stepsOf())
+      if (unique) expect((await failureOf(() => usersOf(db).put('a', {}))).message).toContain('is not declared')
+      await usersOf(owner).index('email', byContact, { unique }).ready
+      await expectIndexed(db, unique, usersOf(db).index('email', byContact, { unique }))
+    })
+
+    test('an index that fails on the earlier shapes is built again, and its objects stay valid', async () => {
+      const { db, owner } = await openAs(mode, {}, await stored(unique))
+      const declarers = mode === 'a sharing process' ? [owner, db] : [owner]
+      const indexes = declarers.map((one) => usersOf(one).index('email', byContact, { unique }))
+      await Promise.all([db.migrate(stepsOf()), mode === 'a sharing process' && owner.migrate(stepsOf())])
+      for (const [i, one] of declarers.entries()) await expectIndexed(one, unique, indexes[i])
+      await expectIndexed(db, unique, usersOf(db).index('email', byContact, { unique }))
+    })
+
+    test('a complete index that fails on a shape in between is built again', async () => {
+      const { db, owner } = await openAs(mode, {}, await stored(unique))
+      const either = (user: User) => (user.mail === undefined ? byContact(user) : byMail(user))
+      await usersOf(owner).index('email', either, { unique }).ready
+      const index = usersOf(db).index('email', either, { unique })
+      await index.ready
+      const reading = { name: 'read', run: () => expect(index.get('u7')).rejects.toThrow(/'email'/) }
+      await db.migrate(stepsOf<unknown>().toSpliced(1, 0, reading))
+      expect([await index.get('u7'), (await index.verify()).ok]).toEqual([{ contact: { email: 'U7' } }, true])
+      await expect(usersOf(db).put('a', {})).rejects.toThrow("The index 'email' cannot take")
+    })
+  }
+)
+
+test.each(modes)('in %s, an index that accepts the writes stays in force, and is not built again', async (mode) => {
+  const { db, owner } = await openAs(mode, {}, await stored(true))
+  let progress = 0
+  await usersOf(owner).index('email', byMail, { unique: true, onProgress: () => progress++ }).ready
+  const index = usersOf(db).index('email', byMail, { unique: true })
+  const run = async () => {
+    await usersOf(db).put('new', { mail: 'New' })
+    expect(await index.get('new')).toEqual({ mail: 'New' })
+    expect((await failureOf(() => usersOf(db).put('twin', { mail: 'u1' }))).code).toBe('VARVE_DUPLICATE_KEY')
+  }
+  await db.migrate([{ name: 'add', run }])
+  expect([await index.count(), progress]).toEqual([count + 1, 0])
+})
+
+test.each(modes)('in %s, a unique index refuses unchecked puts again after a step has thrown', async (mode) => {
+  const { db } = await openAs(mode, {}, await stored(true))
+  const run = async () => {
+    await usersOf(db).put('twin', { mail: 'u1' })
+    throw new Error('no good')
+  }
+  await expect(db.migrate([{ name: 'a', run }])).rejects.toThrow('no good')
+  let round = 0
+  const put = () => usersOf(db).put('a', { mail: `${round++}` })
+  await expect.poll(() => put().catch(({ message }) => message)).toContain('is not declared')
+})
+
+test('ready reports the duplicates that steps have written past an index', async () => {
+  await using db = await open(await stored(true))
+  await db.migrate([{ name: 'a', run: () => usersOf(db).put('twin', { mail: 'u1' }) }])
+  const { code, message } = await failureOf(() => usersOf(db).index('email', byMail, { unique: true }).ready)
+  expect([code, message]).toEqual(['VARVE_DUPLICATE_KEY', expect.stringContaining('twin')])
+})
+
+test('a new owner lets the steps pass too', async () => {
+  const owner = await join(await stored(true))
+  const db = await join(owner.path)
+  await db.migrate([{ name: 'leave', run: () => owner.close() }, ...stepsOf<string>()])
+  await expectIndexed(db, true, usersOf(db).index('email', byContact, { unique: true }))
+})
+
+test('a call with nothing to do mends an index that has failed before the migration of another process', async () => {
+  const db = await join(await stored(false))
+  const index = usersOf(db).index('email', byContact)
+  await expect(index.ready).rejects.toThrow('email')
+  await (await join(db.path)).migrate(stepsOf())
+  expect(await db.migrate(stepsOf())).toEqual([])
+  await expectIndexed(db, false, index)
+})
