@@ -48,6 +48,7 @@ export type {
   SortedSet,
   SortedSetAddOptions,
   SortedSetCombineOptions,
+  SortedSetDeletion,
   SortedSetRange,
   SortedSetSelection
 } from './collections/api/sorted-set.ts'
@@ -75,8 +76,7 @@ export type { TypedHash } from './collections/api/typed-hash.ts'
 export type { MemberEncoding } from './collections/calls/collections.ts'
 export { createMemoryBudget } from './components/memory-budget.ts'
 export type { Stats } from './components/stats.ts'
-export type { Database } from './database/database.ts'
-export type { Migration } from './database/migrations.ts'
+export type { Database, Migration } from './database/database.ts'
 export { open, type TemporaryOptions } from './database/open.ts'
 export type { Space } from './database/space.ts'
 export type {
@@ -96,7 +96,7 @@ export type {
   WriteOptions
 } from './database/space-options.ts'
 export type { Transaction } from './database/transaction.ts'
-export type { RangeOptions } from './engine/read/bounds.ts'
+export type { DeletionRange, RangeOptions } from './engine/read/bounds.ts'
 export type { Iterator } from './engine/read/items.ts'
 export type { CollectionsOption, IteratorOptions } from './engine/read/iterator.ts'
 export type { Snapshot } from './engine/read/snapshot.ts'

@@ -131,7 +131,7 @@ export class KeyvVarve extends EventEmitter {
 
   /** Stores all entries in one atomic batch. Keyv 5 declares no result, but passes the array on to its caller. */
   async setMany<Result = boolean[]>(
-    entries: { key: string; value: unknown; ttl?: number; expires?: number }[]
+    entries: { key: string; value: unknown; ttl?: number | undefined; expires?: number | undefined }[]
   ): Promise<Result> {
     const puts = entries.map(({ key, value, ttl, expires }) => {
       const stored = this.#stored(key)

@@ -14,19 +14,19 @@ export type AnyDatabase = Pick<Database<never, never>, 'path' | 'close'>
 /** Where an adapter keeps its entries. Give either `path` or `db`. */
 export interface SourceOptions {
   /** The directory of a database that the adapter opens and closes. */
-  readonly path?: string
+  readonly path?: string | undefined
   /** The options with which `path` is opened. Of several adapters with one path, the first that is used opens it. */
-  readonly open?: OpenOptions
+  readonly open?: OpenOptions | undefined
   /** Short for `open: { shared }`: several processes use `path` at once. */
-  readonly shared?: boolean
+  readonly shared?: boolean | undefined
   /** Short for `open: { lockTimeoutMs }`. */
-  readonly lockTimeoutMs?: number
+  readonly lockTimeoutMs?: number | undefined
   /** An open database. The adapter does not close it. */
-  readonly db?: AnyDatabase
+  readonly db?: AnyDatabase | undefined
   /** The name of the space for the entries. Default: 'keyv' or 'unstorage'. */
-  readonly space?: string
+  readonly space?: string | undefined
   /** Beyond this size of the space, the entries that were used least recently are deleted. Default: no bound. */
-  readonly maxBytes?: number
+  readonly maxBytes?: number | undefined
 }
 
 /** Other versions of varve use these objects too, so the fields must stay. */

@@ -11,7 +11,7 @@ import { boundOf, Source, type SourceOptions } from './source.ts'
 /** Options of `varveDriver`. */
 export interface VarveDriverOptions extends SourceOptions {
   /** The seconds after which an item expires, unless its call has a `ttl` of its own. Default: 0, which means never. */
-  readonly ttl?: number
+  readonly ttl?: number | undefined
 }
 
 /** As in the other drivers, a raw item can be read as text. */

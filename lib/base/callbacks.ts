@@ -48,7 +48,7 @@ const refusing = (scope: unknown, keys: RunningUpdate['keys'], invalid: Invalid,
  * Returns what the function of `decide` returns, unless a part of that, or a write of the function, would be lost.
  * `scope` owns the keys, and `checkOperation` calls `checkNotUpdating` for an operation.
  */
-export function runDecider<Operation, Decided extends { readonly operations?: readonly Operation[] }>(
+export function runDecider<Operation, Decided extends { readonly operations?: readonly Operation[] | undefined }>(
   { scope, keys }: Omit<RunningUpdate, 'onWrite'>,
   decide: () => Decided,
   checkOperation: (operation: Operation) => void,

@@ -75,7 +75,7 @@ type Names<Types, Type> = {
       : never
 }[keyof Types]
 type Needed<Name extends string, Type, Default, Encoding> = [Type] extends [Default]
-  ? { readonly [Option in Name]?: Encoding }
+  ? { readonly [Option in Name]?: Encoding | undefined }
   : { readonly [Option in Name]: Encoding }
 /**
  * The encoding options for the given types of keys and values. An option may be left out if the default encoding fits
@@ -102,8 +102,8 @@ export type OptionsFor<Options> = Record<never, never> extends Options ? [option
 
 /** The encodings of keys and values. If a call leaves them out, it uses those of its space. */
 export interface CallEncodings<AskedKey extends KeyEncoding = never, AskedValue extends ValueEncoding = never> {
-  readonly keyEncoding?: AskedKey
-  readonly valueEncoding?: AskedValue
+  readonly keyEncoding?: AskedKey | undefined
+  readonly valueEncoding?: AskedValue | undefined
 }
 
 /** @internal */

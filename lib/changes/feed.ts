@@ -26,16 +26,16 @@ export interface ChangesOptions<Key, AskedKey extends KeyEncoding = never, Asked
    * The `token` of an earlier feed, or a sequence, after which the feed begins; 'start' for the oldest change that is
    * kept. Default: 'now'.
    */
-  readonly since?: number | 'start' | 'now' | (string & {})
+  readonly since?: number | 'start' | 'now' | (string & {}) | undefined
   /**
    * false: the feed ends after the last write before the call, instead of waiting for further ones. Default: true, but
    * false with `readOnly`. There, true refreshes the database whenever its writer has written.
    */
-  readonly follow?: boolean
+  readonly follow?: boolean | undefined
   /** false: leaves out the changes of the type 'collection'. Default: true. */
-  readonly collections?: boolean
+  readonly collections?: boolean | undefined
   /** Aborting this signal ends the feed with VARVE_ABORTED. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** @internal */

@@ -36,7 +36,7 @@ import { compressionOf } from '../options/options.ts'
 import { isUnset, unsetKey } from '../options/unset-keys.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
-import { type Migration, Migrator } from './migrations.ts'
+import { Migrator } from './migrations.ts'
 import { ofDatabase } from './parameters.ts'
 import { Space } from './space.ts'
 import type { SpaceOptions } from './space-options.ts'
@@ -48,6 +48,14 @@ import { Transaction } from './transaction.ts'
  */
 type TransactionOf<Key, Value> = Transaction<Key, Value> &
   (Value extends string | number | boolean | bigint | symbol | object | null | undefined ? unknown : Transaction<Key>)
+
+/** A step of `db.migrate`. */
+export interface Migration<Key = string, Value = string> {
+  /** Identifies the step in the database, so it must never change. */
+  readonly name: string
+  /** Changes the data. It runs again if it was interrupted or has thrown, so it has to accept its own results. */
+  readonly run: (db: Database<Key, Value>) => unknown
+}
 
 /**
  * An open database, returned by `open`.
@@ -270,7 +278,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * Removes a space and all of its entries in one atomic write. Does nothing if the space does not exist. Existing
    * `Space` objects for it refuse all calls with VARVE_CLOSED afterwards. Open iterators still return its entries.
    */
-  async dropSpace(name: string, options?: { readonly sync?: boolean }, ...further: []): Promise<void> {
+  async dropSpace(name: string, options?: { readonly sync?: boolean | undefined }, ...further: []): Promise<void> {
     this.components.checkWritable()
     checkArguments(ofDatabase.dropSpace, options, ...further)
     const dropped = this.components.admin.dropSpace(name, options?.sync === true)
@@ -380,7 +388,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   async migrate(steps: readonly Migration<Key, Value>[], ...further: []): Promise<string[]> {
     this.components.checkOpen()
     checkFurther('migrate', further)
-    return new Migrator(this, this.components, steps).run()
+    return new Migrator<Database<Key, Value>>(this, this.components, steps).run()
   }
 
   /**

@@ -22,14 +22,15 @@ import { releaseLock } from '../disk/directory.ts'
 import { join, migrationLockName } from '../disk/files.ts'
 import { damaged } from '../engine/write/spaces/space-records.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
-import type { Database } from './database.ts'
+import type { Space } from './space.ts'
 
-/** A step of `db.migrate`. */
-export interface Migration<Key = string, Value = string> {
-  /** Identifies the step in the database, so it must never change. */
+interface Migrated {
+  readonly system: Space<string, unknown>
+}
+
+interface Step<Db> {
   readonly name: string
-  /** Changes the data. It runs again if it was interrupted or has thrown, so it has to accept its own results. */
-  readonly run: (db: Database<Key, Value>) => unknown
+  readonly run: (db: Db) => unknown
 }
 
 /** A step while it runs. Timers that it has started keep its async context after its end. */
@@ -47,12 +48,12 @@ const callingSteps = (): AsyncLocalStorage<readonly RunningStep[]> =>
   threadState('migrations', () => new AsyncLocalStorage())
 
 /** @internal */
-export class Migrator<Key, Value> {
-  readonly #db: Database<Key, Value>
+export class Migrator<Db extends Migrated> {
+  readonly #db: Db
   readonly #components: Components
-  readonly #steps: readonly Migration<Key, Value>[]
+  readonly #steps: readonly Step<Db>[]
 
-  constructor(db: Database<Key, Value>, components: Components, steps: readonly Migration<Key, Value>[]) {
+  constructor(db: Db, components: Components, steps: readonly Step<Db>[]) {
     this.#db = db
     this.#components = components
     this.#steps = checkedSteps(steps)
@@ -85,7 +86,7 @@ export class Migrator<Key, Value> {
     )
   }
 
-  #checkMayRun({ name }: Migration<Key, Value>): void {
+  #checkMayRun({ name }: Step<Db>): void {
     const { settings, recovered, directory } = this.#components
     const lacks = `${directory} lacks the migration '${name}'`
     if (recovered.version.member !== undefined)
@@ -169,7 +170,7 @@ export class Migrator<Key, Value> {
     return names.slice(first)
   }
 
-  async #runStep({ name, run }: Migration<Key, Value>): Promise<void> {
+  async #runStep({ name, run }: Step<Db>): Promise<void> {
     const { directory, spaces, order } = this.#components
     const running: RunningStep = { directory, name, hasEnded: false }
     const calling = callingSteps()
@@ -197,10 +198,10 @@ export class Migrator<Key, Value> {
 }
 
 /** Returns a copy, which later changes of the list do not affect. */
-function checkedSteps<Key, Value>(steps: readonly Migration<Key, Value>[]): Migration<Key, Value>[] {
+function checkedSteps<Db>(steps: readonly Step<Db>[]): Step<Db>[] {
   if (!Array.isArray(steps)) throw invalid(`migrate takes an array of steps { name, run }, not ${kindOf(steps)}.`)
   const names = new Set<string>()
-  return Array.from(steps as readonly Migration<Key, Value>[], (step, at) => {
+  return Array.from(steps as readonly Step<Db>[], (step, at) => {
     const place = `The step at index ${at} of migrate`
     if (typeof step !== 'object' || step === null) throw invalid(`${place} must be { name, run }, not ${kindOf(step)}.`)
     checkOptions(place, isOptions(step) ? step : { ...(step as object) }, ['name', 'run'])

@@ -403,7 +403,7 @@ const latest: { readonly sequence: number; readonly nowMs: number } = { sequence
  * The point to read at: the sequence and time of a snapshot, or -1 and 0 for the latest state.
  * @internal
  */
-export function pointOf(options: { readonly snapshot?: FixedState } | undefined): typeof latest {
+export function pointOf(options: { readonly snapshot?: FixedState | undefined } | undefined): typeof latest {
   const snapshot = options?.snapshot
   return snapshot === undefined ? latest : { sequence: snapshot.check(), nowMs: snapshot.timeMs }
 }

@@ -2,7 +2,7 @@
 
 import type { CallEncodings, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import type { RangeKey } from '../bytes/input.ts'
-import type { RangeOptions } from '../engine/read/bounds.ts'
+import type { DeletionRange, RangeOptions } from '../engine/read/bounds.ts'
 import type { CollectionsOption } from '../engine/read/iterator.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { ExpiryOptions } from '../engine/write/expiry.ts'
@@ -13,19 +13,19 @@ import type { CompressionName } from '../options/options.ts'
 /** The options of `db.space` besides the encodings. */
 export interface SpaceOptions {
   /** How new files compress this space. The choice is stored with the space. Default: as the database. */
-  readonly compression?: CompressionName
+  readonly compression?: CompressionName | undefined
   /**
    * Makes the space a cache: beyond this size, the keys that were used least recently are deleted. The bound lasts until
    * the database closes or the space is dropped. Infinity removes it.
    */
-  readonly maxBytes?: number
+  readonly maxBytes?: number | undefined
 }
 
 /** Options of a write. */
 export interface WriteOptions<AskedKey extends KeyEncoding = never, AskedValue extends ValueEncoding = never>
   extends CallEncodings<AskedKey, AskedValue> {
   /** true: resolves only when the write is on disk, whatever the durability of the database. */
-  readonly sync?: boolean
+  readonly sync?: boolean | undefined
 }
 
 /** Options of a put: those of a write, and the expiry of the entry. */
@@ -38,24 +38,20 @@ export interface LoadOptions<AskedKey extends KeyEncoding = never, AskedValue ex
   extends CallEncodings<AskedKey, AskedValue>,
     ExpiryOptions {
   /** Ends the load with VARVE_ABORTED. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** What `load` takes: an array, a Map, a generator, or a stream of objects. An iterator of a database has no expiries. */
 export type LoadEntries<Key, Value> = Iterable<LoadEntry<Key, Value>> | AsyncIterable<LoadEntry<Key, Value>>
 
 /** An entry of `load`. Its own expiry replaces that of the call. */
-export type LoadEntry<Key, Value> = readonly [
-  key: Key,
-  value: Value,
-  expiry?: { readonly [Name in keyof ExpiryOptions]: ExpiryOptions[Name] | undefined } | undefined
-]
+export type LoadEntry<Key, Value> = readonly [key: Key, value: Value, expiry?: ExpiryOptions | undefined]
 
 /** Options of a read of given keys. */
 export interface ReadOptions<AskedKey extends KeyEncoding = never, AskedValue extends ValueEncoding = never>
   extends CallEncodings<AskedKey, AskedValue> {
   /** Reads the state of this snapshot. Default: the latest state. */
-  readonly snapshot?: Snapshot
+  readonly snapshot?: Snapshot | undefined
 }
 
 /** Options of `getInto` and `getIntoSync`, which decode no value. */
@@ -81,28 +77,28 @@ export interface Entry<Value> {
  * value that the call of `decide` resolves to.
  */
 export interface Decided<Key, Value, Result> {
-  readonly operations?: readonly BatchOperation<Key, Value>[]
+  readonly operations?: readonly BatchOperation<Key, Value>[] | undefined
   readonly result: Result
 }
 
 /** Options of `clear`. */
-export interface ClearOptions<Key, AskedKey extends KeyEncoding = never> extends RangeOptions<Key> {
+export interface ClearOptions<Key, AskedKey extends KeyEncoding = never> extends DeletionRange<Key> {
   /** Removes at most this many entries: the first ones of the range. -1 or Infinity: all. */
   readonly limit?: number
   /** With `limit`: removes the last entries of the range instead of the first ones. */
-  readonly reverse?: boolean
+  readonly reverse?: boolean | undefined
   /** true: resolves only when the write is on disk, whatever the durability of the database. */
-  readonly sync?: boolean
-  readonly keyEncoding?: AskedKey
+  readonly sync?: boolean | undefined
+  readonly keyEncoding?: AskedKey | undefined
 }
 
 /** Options of `count`. */
 export interface CountOptions<Key, AskedKey extends KeyEncoding = never> extends RangeOptions<Key>, CollectionsOption {
   /** Counts the entries of this snapshot. Default: the latest state. */
-  readonly snapshot?: Snapshot
+  readonly snapshot?: Snapshot | undefined
   /** Aborting this signal makes the call reject with VARVE_ABORTED. */
-  readonly signal?: AbortSignal
-  readonly keyEncoding?: AskedKey
+  readonly signal?: AbortSignal | undefined
+  readonly keyEncoding?: AskedKey | undefined
 }
 
 /** Options of `first` and `last`. */
@@ -110,7 +106,7 @@ export interface FirstOptions<Key, AskedKey extends KeyEncoding = never, AskedVa
   extends RangeOptions<Key>,
     CallEncodings<AskedKey, AskedValue> {
   /** Reads the state of this snapshot. Default: the latest state. */
-  readonly snapshot?: Snapshot
+  readonly snapshot?: Snapshot | undefined
 }
 
 /** A query with the encodings of its call. */
@@ -126,7 +122,9 @@ export type CountIn<Key, Value, Indexes, AskedKey extends KeyEncoding, AskedValu
   RangeKey<KeyOf<AskedKey, Key>>,
   AskedKey
 > &
-  Conditions<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, Indexes> & { readonly valueEncoding?: AskedValue }
+  Conditions<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, Indexes> & {
+    readonly valueEncoding?: AskedValue | undefined
+  }
 
 /** @internal */
 export const encodingOptions: readonly string[] = ['keyEncoding', 'valueEncoding']

@@ -29,7 +29,7 @@ import type { Update } from '../collections/calls/transaction-calls.ts'
 import { keyExpiryOf } from '../collections/structures/field-expiry/trailer.ts'
 import { isPaged } from '../collections/structures/head.ts'
 import type { Components } from '../components/components.ts'
-import { boundsToDelete, type RangeOptions } from '../engine/read/bounds.ts'
+import { boundsToDelete, type DeletionRange, type RangeOptions } from '../engine/read/bounds.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
 import type { CollectionsOption, IteratorOptions } from '../engine/read/iterator.ts'
 import { checkAddend, incremented, touched } from '../engine/write/conditional.ts'
@@ -210,7 +210,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
 
   /** Removes all keys of a range when the transaction commits. `{}` is the whole space, and any other range needs a bound. */
   deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
-    range: RangeOptions<RangeKey<KeyOf<AskedKey, Key>>>,
+    range: DeletionRange<RangeKey<KeyOf<AskedKey, Key>>>,
     options?: CallEncodings<AskedKey, ValueEncoding>,
     ...further: []
   ): void {
@@ -447,7 +447,7 @@ export interface TransactionIteratorOptions<
 > extends RangeOptions<Key>,
     CallEncodings<AskedKey, AskedValue> {
   /** true: iterates from the last key of the range to the first. */
-  readonly reverse?: boolean
+  readonly reverse?: boolean | undefined
   /** The maximum number of entries; -1 or Infinity for all. */
-  readonly limit?: number
+  readonly limit?: number | undefined
 }

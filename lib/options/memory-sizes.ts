@@ -5,9 +5,9 @@ import { availableMemoryBytes } from '../base/memory.ts'
 import { bytesOption } from './values.ts'
 
 interface Given {
-  readonly memoryBytes?: number
-  readonly blockCacheBytes?: number
-  readonly memtableBytes?: number
+  readonly memoryBytes?: number | undefined
+  readonly blockCacheBytes?: number | undefined
+  readonly memtableBytes?: number | undefined
 }
 
 /** @internal */

@@ -44,20 +44,20 @@ export interface LimitOptions {
    * the disk space that is free or used by the database, at most 64 MiB. With 0, puts are accepted until the disk is
    * full.
    */
-  readonly diskReserveBytes?: number
+  readonly diskReserveBytes?: number | undefined
   /**
    * Age in milliseconds at which the event `snapshot-old` reports an open snapshot or iterator. Default: 600 000, which
    * is 10 minutes. 0 turns the report off.
    */
-  readonly snapshotAgeMaxMs?: number
+  readonly snapshotAgeMaxMs?: number | undefined
   /** Maximum number of entries that a transaction may read. The commit checks each of them again. Default 10 000. */
-  readonly checkedEntriesMax?: number
+  readonly checkedEntriesMax?: number | undefined
   /**
    * How many tables, value files and old log files stay open, in all databases of the process together. Others are
    * opened when they are read. The latest `open` that gives a value decides. Default: half of the file descriptors that
    * are free at the first `open`.
    */
-  readonly openFilesMax?: number
+  readonly openFilesMax?: number | undefined
 }
 
 /** @internal */
@@ -97,9 +97,9 @@ export interface OpenOptions<
    * - 'sync': when the data is on disk.
    * - 'os': when the operating system has the data. No background sync is scheduled.
    */
-  readonly durability?: Durability
+  readonly durability?: Durability | undefined
   /** With durability 'interval': the longest time in milliseconds until the background sync of a write. Default 10. */
-  readonly syncIntervalMs?: number
+  readonly syncIntervalMs?: number | undefined
   /**
    * Memory budget in bytes for the memtables and the block cache, which also holds the indexes and filters of tables.
    * The block cache shrinks if the memtables need more. Default: up to half of the memory. That default is five times
@@ -107,30 +107,30 @@ export interface OpenOptions<
    * indexes and filters, unless you give `blockCacheBytes`. The sum is limited to half of the memory of the machine or
    * container, unless the sizes that are given need more.
    */
-  readonly memoryBytes?: number
+  readonly memoryBytes?: number | undefined
   /**
    * A result of `createMemoryBudget`, through which several databases share their block cache and their limit of
    * memory. It replaces `memoryBytes` and `blockCacheBytes`. Default: none.
    */
-  readonly memoryBudget?: MemoryBudget
+  readonly memoryBudget?: MemoryBudget | undefined
   /**
    * Size in bytes at which a memtable (the latest writes, in memory) is flushed to a table file. Default: 16 to 64 MiB,
    * and less with little memory. It grows from 16 MiB while compactions do not keep up, if disk space allows it, and is
    * at most a sixteenth of `memoryBytes`. A size that you set is fixed.
    */
-  readonly memtableBytes?: number
+  readonly memtableBytes?: number | undefined
   /**
    * Maximum size in bytes of the block cache, which also holds the indexes and filters of tables, and grows as data is
    * read. Default: about an eighth of the memory. Data takes up to that share of the machine or container, but at least
    * 64 MiB and at most 4 GiB, and indexes and filters also take what `memoryBytes` leaves. If the files take more than
    * half of that memory, the room for data grows only while few reads need the disk.
    */
-  readonly blockCacheBytes?: number
+  readonly blockCacheBytes?: number | undefined
   /**
    * Size in bytes at which a compaction completes a table file and starts the next one, counted without compression.
    * Default: 32 to 512 MiB. It grows once the database has 16 GiB of data. A size that you set is fixed.
    */
-  readonly tableBytes?: number
+  readonly tableBytes?: number | undefined
   /**
    * How value files and the tables below level 0 are compressed. Blocks that do not shrink by an eighth stay as they are.
    * Default 'lz4'.
@@ -138,53 +138,53 @@ export interface OpenOptions<
    * - 'zstd': by Zstandard, which saves more space but is slower.
    * - 'none': not at all.
    */
-  readonly compression?: CompressionName
+  readonly compression?: CompressionName | undefined
   /**
    * Values of at least this many bytes are stored apart from their keys, so that compactions need not copy them. With 0,
    * all values stay with their keys. Default 4096.
    */
-  readonly largeValueBytes?: number
+  readonly largeValueBytes?: number | undefined
   /** How many bytes of the log are kept for `changes({ since })` although they are flushed. Default 0. */
-  readonly historyBytes?: number
+  readonly historyBytes?: number | undefined
   /** Makes change feeds also report entries that expire. Needs `historyBytes`. Default false. */
-  readonly logExpiries?: boolean
+  readonly logExpiries?: boolean | undefined
   /**
    * How many scans and other long reads may run at the same time, each on a thread. Gets do not count: up to
    * 256 of them wait for the disk together. Default 2.
    */
-  readonly readThreads?: number
+  readonly readThreads?: number | undefined
   /**
    * Type of the keys: 'utf8', 'buffer', 'view', 'ordered' or a codec. Keys are sorted by their encoded bytes.
    * Default 'utf8'.
    */
-  readonly keyEncoding?: AskedKey
+  readonly keyEncoding?: AskedKey | undefined
   /** Type of the values: 'utf8', 'json', 'buffer', 'view', 'msgpack' or a codec. Default 'utf8'. */
-  readonly valueEncoding?: AskedValue
+  readonly valueEncoding?: AskedValue | undefined
   /**
    * Opens the database for reading only, also while another process writes to it. Reads show the state at `open`, or at
    * the last `refresh`. Default false.
    */
-  readonly readOnly?: boolean
+  readonly readOnly?: boolean | undefined
   /** With `readOnly`: keeps writers out, and rejects with VARVE_LOCKED if there is one. Default false. */
-  readonly lock?: boolean
+  readonly lock?: boolean | undefined
   /** Shares the database that another thread of this process has open for writing. Default false. */
-  readonly attach?: boolean
+  readonly attach?: boolean | undefined
   /**
    * Lets any number of processes and threads of this machine read and write the database. One of them owns the
    * directory, and another one takes over when it ends. It excludes `readOnly` and `attach`. Default false.
    */
-  readonly shared?: boolean
+  readonly shared?: boolean | undefined
   /** With `shared`: how long calls wait in milliseconds for an owner that does not answer. Default 10 000. */
-  readonly ownerTimeoutMs?: number
+  readonly ownerTimeoutMs?: number | undefined
   /**
    * How long `open` waits in milliseconds while the directory is open elsewhere, for example in a process that is still
    * closing. Then it rejects with VARVE_LOCKED. Default 0.
    */
-  readonly lockTimeoutMs?: number
+  readonly lockTimeoutMs?: number | undefined
   /** Creates the directory and the database if they are missing. Default true. */
-  readonly createIfMissing?: boolean
+  readonly createIfMissing?: boolean | undefined
   /** Rejects with VARVE_EXISTS if the directory already contains a database. Default false. */
-  readonly errorIfExists?: boolean
+  readonly errorIfExists?: boolean | undefined
   /**
    * Encrypts all files of a new database, and is needed to open it: 32 random bytes, also as hex or base64. Nothing can be
    * read without this key. `rewrite` encrypts an existing database. A new database refuses `undefined`, so leave the
@@ -197,16 +197,16 @@ export interface OpenOptions<
    */
   readonly archive?: ArchiveOptions | undefined
   /** Limits of disk space, snapshots, transactions and open files. */
-  readonly limits?: LimitOptions
+  readonly limits?: LimitOptions | undefined
   /** Receives messages about stalls, old snapshots and failed background work. Default: none. */
-  readonly logger?: Logger
+  readonly logger?: Logger | undefined
   /**
    * Event listeners by event name, for example `{ stall: (detail) => … }`. They receive the first event, too.
    * Default: none.
    */
-  readonly events?: EventListeners
+  readonly events?: EventListeners | undefined
   /** Returns the current time in milliseconds since 1970. Default: `Date.now`. */
-  readonly clock?: () => number
+  readonly clock?: (() => number) | undefined
 }
 
 /** @internal */

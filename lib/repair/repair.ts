@@ -17,9 +17,9 @@ import { openAlone } from './verify.ts'
 /** Options of `repair`. */
 export interface RepairOptions extends CopyOptions, KeyOption {
   /** true: reports the damage and the losses of a repair, but changes nothing. Default false. */
-  readonly dryRun?: boolean
+  readonly dryRun?: boolean | undefined
   /** Called while collections are checked, with the number of entries that were read and an estimate of their total. */
-  readonly onCollectionProgress?: (done: number, total: number) => void
+  readonly onCollectionProgress?: ((done: number, total: number) => void) | undefined
 }
 
 /** The result of `repair`. */

@@ -29,9 +29,9 @@ import type { KeyOption } from '../options/values.ts'
 /** Options of `resetTime`. */
 export interface ResetTimeOptions extends KeyOption {
   /** Returns the correct time in milliseconds since 1970. Default: `Date.now`. */
-  readonly clock?: () => number
+  readonly clock?: (() => number) | undefined
   /** Ends the call with VARVE_ABORTED, and leaves the time as it was. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** The result of `resetTime`. */

@@ -47,9 +47,9 @@ export interface Verification {
 /** Options of `verify`. */
 export interface VerifyOptions extends KeyOption {
   /** Called after each file with the number of verified bytes and the total number of bytes. */
-  readonly onProgress?: (done: number, total: number) => void
+  readonly onProgress?: ((done: number, total: number) => void) | undefined
   /** Called while collections are checked, with the number of entries that were read and an estimate of their total. */
-  readonly onCollectionProgress?: (done: number, total: number) => void
+  readonly onCollectionProgress?: ((done: number, total: number) => void) | undefined
 }
 
 /**

@@ -1,9 +1,9 @@
 // `varve compact <dir>`: merges all tables of a closed or shared data directory. Afterwards the directory takes
 // the least space, and reads are fastest.
 import { Command, Option } from 'commander'
-import type { CopyOptions, Database, Stats } from '../../lib/index.ts'
+import type { Database, Stats } from '../../lib/index.ts'
 import { storedOptionsOf } from '../base/config/stored-options.ts'
-import { copyingFrom, type JsonFlag } from '../tooling/local/copying.ts'
+import { type CopyControls, copyingFrom, type JsonFlag } from '../tooling/local/copying.ts'
 import { effectiveConfig } from '../tooling/local/server-config.ts'
 import { exit, exitCodes } from '../tooling/terminal/exit.ts'
 import { examples, plural, print, printJson } from '../tooling/terminal/output.ts'
@@ -66,10 +66,7 @@ async function compressionOf({ file, compression }: Flags): Promise<Compression 
   return storedOptionsOf(await effectiveConfig(file, { flags, env, opensSecrets: false })).compression
 }
 
-async function compact(
-  db: Database,
-  { onProgress, signal }: Required<CopyOptions>
-): Promise<{ before: Size; after: Size }> {
+async function compact(db: Database, { onProgress, signal }: CopyControls): Promise<{ before: Size; after: Size }> {
   const before = sizeOf(db.stats())
   await compactWithProgress(db, onProgress, signal)
   return { before, after: sizeOf(db.stats()) }

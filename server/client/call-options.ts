@@ -5,8 +5,8 @@ import { invalid } from './errors.ts'
 
 /** The encodings of one call or operation. Default: those of the client. */
 export interface CallEncodings<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding> {
-  readonly keyEncoding?: K
-  readonly valueEncoding?: V
+  readonly keyEncoding?: K | undefined
+  readonly valueEncoding?: V | undefined
 }
 
 /** The type of the keys of a call; `Otherwise` if it names no encoding. */
@@ -15,7 +15,7 @@ export type KeyIn<K extends KeyEncoding, Otherwise> = [KeyEncoding] extends [K] 
 export type ValueIn<V extends ValueEncoding, Otherwise> = [ValueEncoding] extends [V] ? Otherwise : ValueOf<V>
 
 /** @internal */
-export type Encodings = Required<CallEncodings>
+export type Encodings = { readonly keyEncoding: KeyEncoding; readonly valueEncoding: ValueEncoding }
 
 /** @internal */
 export const encodingNames: Readonly<Record<keyof Encodings, readonly unknown[]>> = {

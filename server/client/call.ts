@@ -7,9 +7,9 @@ import type { ClientSession } from './session.ts'
 
 export interface CallOptions {
   /** Time limit in milliseconds, including the time that the call waits for a connection. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Rejects the call when it is aborted. A request that was already sent may still be executed. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /**

@@ -56,16 +56,16 @@ export interface ChangesOptions<Key, K extends KeyEncoding = never, V extends Va
    */
   readonly since?: number | 'start' | 'now' | (string & {}) | undefined
   /** The encodings of this feed. Default: those of the client. */
-  readonly keyEncoding?: K
-  readonly valueEncoding?: V
+  readonly keyEncoding?: K | undefined
+  readonly valueEncoding?: V | undefined
   /** false: the feed ends after the last write before the call, instead of waiting for further ones. */
-  readonly follow?: boolean
+  readonly follow?: boolean | undefined
   /** false: leaves out the changes of the type 'collection'. Default: true. */
-  readonly collections?: boolean
+  readonly collections?: boolean | undefined
   /** Aborting this signal ends the feed with ABORTED. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** The feed fails if no server answers for this long. Default: the client's `timeoutMs`. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 /** A change that cannot be decoded. */

@@ -86,7 +86,7 @@ import {
 } from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
 import { entriesIn, type PageEntry, rangeIterator } from './pages.ts'
-import { type RangeIterator, type RangeOptions, rangeOf } from './ranges.ts'
+import { type DeletionRange, type RangeIterator, type RangeOptions, rangeOf } from './ranges.ts'
 import { Router } from './router.ts'
 import { Updates } from './updates.ts'
 
@@ -103,27 +103,27 @@ export interface Entry<Value> {
 
 export interface WriteOptions extends CallOptions {
   /** Resolve only when the write is on disk, whatever the durability of the server. */
-  readonly sync?: boolean
+  readonly sync?: boolean | undefined
 }
 
 export interface PutOptions extends WriteOptions, ExpiryOptions {}
 
 export interface IterationOptions<Key> extends RangeOptions<Key>, CallOptions {
-  readonly reverse?: boolean
+  readonly reverse?: boolean | undefined
   /** Maximum number of entries. */
-  readonly limit?: number
+  readonly limit?: number | undefined
 }
 
 export interface KeysOptions<Key> extends IterationOptions<Key> {
   /** true: includes the keys that hold a collection. */
-  readonly collections?: boolean
+  readonly collections?: boolean | undefined
 }
 
 export type FirstOptions<Key> = Omit<IterationOptions<Key>, 'reverse' | 'limit'>
 
 /** The result of a decision: the operations to write, if any, and the value that `decide` resolves with. */
 export interface Decided<Key, Value, Result> {
-  readonly operations?: readonly Operation<Key, Value>[]
+  readonly operations?: readonly Operation<Key, Value>[] | undefined
   readonly result: Result
 }
 
@@ -132,7 +132,7 @@ type In<Asked extends ValueEncoding, Otherwise> = [Asked] extends [never] ? Othe
 
 type JsonOptions<Key> = ClientOptions<KeyEncoding, 'json'> & { readonly valueEncoding: 'json' } & (Key extends Buffer
     ? { readonly keyEncoding: 'buffer' }
-    : { readonly keyEncoding?: 'utf8' })
+    : { readonly keyEncoding?: 'utf8' | undefined })
 
 /** Commands that change the state of their connection. They are not allowed, because calls share the connections. */
 const stateful =
@@ -342,7 +342,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /** Deletes all keys of a range in one small write, however many there are. At least one bound is required. */
   async deleteRange<K extends KeyEncoding = KeyEncoding>(
-    range: RangeOptions<KeyIn<K, Key>>,
+    range: DeletionRange<KeyIn<K, Key>>,
     options?: WriteOptions & CallEncodings<K>,
     ...further: []
   ): Promise<void> {
@@ -708,17 +708,20 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Returns the hash at a key. Its fields are strings, and its values have the encoding of the client. */
   hash<F extends ValueEncoding = never, V extends ValueEncoding = never>(
     key: Input<Key>,
-    options?: { readonly fieldEncoding?: F; readonly valueEncoding?: V }
+    options?: { readonly fieldEncoding?: F | undefined; readonly valueEncoding?: V | undefined }
   ): Hash<In<F, string>, In<V, Value>>
   /** Returns the hash at a key, with a type for each field: `client.hash<User>('user:1', { valueEncoding: 'json' })`. */
   hash<Fields extends object>(
     key: Input<Key>,
-    options?: { readonly fieldEncoding?: 'utf8' | 'json'; readonly valueEncoding?: ValueEncoding }
+    options?: {
+      readonly fieldEncoding?: 'utf8' | 'json' | undefined
+      readonly valueEncoding?: ValueEncoding | undefined
+    }
   ): TypedHash<Fields>
   /** Returns the hash at a key, with explicit types: `client.hash<string, User>('users', { valueEncoding: 'json' })`. */
   hash<Field, ItsValue>(
     key: Input<Key>,
-    options?: { readonly fieldEncoding?: ValueEncoding; readonly valueEncoding?: ValueEncoding }
+    options?: { readonly fieldEncoding?: ValueEncoding | undefined; readonly valueEncoding?: ValueEncoding | undefined }
   ): Hash<Field, ItsValue>
   hash(key: Input<Key>, options: object = {}): unknown {
     const place = this.#place(key)
@@ -727,9 +730,12 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   }
 
   /** Returns the list at a key. Its values have the encoding of the client. */
-  list<V extends ValueEncoding = never>(key: Input<Key>, options?: { readonly valueEncoding?: V }): List<In<V, Value>>
+  list<V extends ValueEncoding = never>(
+    key: Input<Key>,
+    options?: { readonly valueEncoding?: V | undefined }
+  ): List<In<V, Value>>
   /** Returns the list at a key, with an explicit type: `client.list<Job>('jobs', { valueEncoding: 'json' })`. */
-  list<ItsValue>(key: Input<Key>, options?: { readonly valueEncoding?: ValueEncoding }): List<ItsValue>
+  list<ItsValue>(key: Input<Key>, options?: { readonly valueEncoding?: ValueEncoding | undefined }): List<ItsValue>
   list(key: Input<Key>, options: object = {}): List<unknown> {
     const place = this.#place(key)
     return new List(place, coderOf(place, 'list', options, 'valueEncoding', this.#settings.valueEncoding))
@@ -738,10 +744,10 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Returns the set at a key. Its members are strings. To store a value under a key, call `put`. */
   set<M extends ValueEncoding = never>(
     key: Input<Key>,
-    options?: { readonly memberEncoding?: M }
+    options?: { readonly memberEncoding?: M | undefined }
   ): MemberSet<In<M, string>>
   /** Returns the set at a key, with an explicit type: `client.set<number>('ids', { memberEncoding: 'json' })`. */
-  set<Member>(key: Input<Key>, options?: { readonly memberEncoding?: ValueEncoding }): MemberSet<Member>
+  set<Member>(key: Input<Key>, options?: { readonly memberEncoding?: ValueEncoding | undefined }): MemberSet<Member>
   set(key: Input<Key>, options: object = {}): MemberSet<unknown> {
     const place = this.#place(key)
     return new MemberSet(place, coderOf(place, 'set', options, 'memberEncoding', 'utf8'))
@@ -750,10 +756,13 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Returns the sorted set at a key. Its members are strings. */
   sortedSet<M extends ValueEncoding = never>(
     key: Input<Key>,
-    options?: { readonly memberEncoding?: M }
+    options?: { readonly memberEncoding?: M | undefined }
   ): SortedSet<In<M, string>>
   /** Returns the sorted set at a key, with an explicit type of its members. */
-  sortedSet<Member>(key: Input<Key>, options?: { readonly memberEncoding?: ValueEncoding }): SortedSet<Member>
+  sortedSet<Member>(
+    key: Input<Key>,
+    options?: { readonly memberEncoding?: ValueEncoding | undefined }
+  ): SortedSet<Member>
   sortedSet(key: Input<Key>, options: object = {}): SortedSet<unknown> {
     const place = this.#place(key)
     return new SortedSet(place, coderOf(place, 'sortedSet', options, 'memberEncoding', 'utf8'))
@@ -762,10 +771,13 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   /** Returns the stream at a key. The values of its fields have the encoding of the client. */
   stream<V extends ValueEncoding = never>(
     key: Input<Key>,
-    options?: { readonly valueEncoding?: V }
+    options?: { readonly valueEncoding?: V | undefined }
   ): Stream<Record<string, In<V, Value>>>
   /** Returns the stream at a key, with an explicit type: `client.stream<Order>('orders', { valueEncoding: 'json' })`. */
-  stream<Fields extends object>(key: Input<Key>, options?: { readonly valueEncoding?: ValueEncoding }): Stream<Fields>
+  stream<Fields extends object>(
+    key: Input<Key>,
+    options?: { readonly valueEncoding?: ValueEncoding | undefined }
+  ): Stream<Fields>
   stream(key: Input<Key>, options: object = {}): Stream<object> {
     const place = this.#place(key)
     const values = coderOf(place, 'stream', options, 'valueEncoding', this.#settings.valueEncoding)

@@ -20,7 +20,7 @@ export interface Made<Result> {
 
 export interface DecideOptions extends CallOptions {
   /** Resolve only when the write is on disk, whatever the durability of the server. */
-  readonly sync?: boolean
+  readonly sync?: boolean | undefined
 }
 
 /** @internal */

@@ -15,19 +15,19 @@ import {
   type ValueOf
 } from './encoding.ts'
 import { invalid } from './errors.ts'
-import { boundsOf, type RangeOptions, rangeOf } from './ranges.ts'
+import { boundsOf, type DeletionRange, rangeOf } from './ranges.ts'
 
 export interface ExpiryOptions {
   /** Lifetime of the entry in milliseconds, from the moment when the server executes the write. */
-  readonly ttl?: number
+  readonly ttl?: number | undefined
   /** Expiry time of the entry, in milliseconds since 1970 or as a Date. */
-  readonly expiresAt?: number | Date
+  readonly expiresAt?: number | Date | undefined
 }
 
 export type Operation<Key, Value> =
   | ({ readonly type: 'put'; readonly key: Input<Key>; readonly value: Input<Value> } & ExpiryOptions)
   | { readonly type: 'del'; readonly key: Input<Key> }
-  | { readonly type: 'deleteRange'; readonly range: RangeOptions<Key> }
+  | { readonly type: 'deleteRange'; readonly range: DeletionRange<Key> }
 
 /** The condition of a conditional write: the entry is absent, has this sequence, or has this value. */
 export type Condition<Value> =

@@ -11,64 +11,64 @@ import { invalid } from './errors.ts'
 /** The options of `Client.connect`. */
 export interface ClientOptions<K extends KeyEncoding = 'utf8', V extends ValueEncoding = 'utf8'> {
   /** Host of the server. Default: 127.0.0.1. */
-  readonly host?: string
+  readonly host?: string | undefined
   /** Port of the server. Default: 9000. */
-  readonly port?: number
+  readonly port?: number | undefined
   /** Path of the server's Unix socket, instead of host and port. Default: none. */
-  readonly socket?: string
+  readonly socket?: string | undefined
   /**
    * Members of a cluster, each as `host:port`, instead of host and port. The client finds the leader among them and
    * follows it when it changes. Default: none.
    */
-  readonly addresses?: readonly string[]
+  readonly addresses?: readonly string[] | undefined
   /**
    * 'follower': reads and change feeds use a member that does not lead. Needs `addresses`. The leader still answers
    * reads while a write of this client is unanswered, within `decide`, and when no follower can be reached.
    * Default: 'leader'.
    */
-  readonly readFrom?: 'leader' | 'follower'
+  readonly readFrom?: 'leader' | 'follower' | undefined
   /** false: writes have no client session, and reject with OUTCOME_UNKNOWN if their reply is lost. Default: true. */
-  readonly exactlyOnce?: boolean
+  readonly exactlyOnce?: boolean | undefined
   /** The user to log in as. It needs a `password`. Default: 'default'. */
-  readonly user?: string
+  readonly user?: string | undefined
   /** The password of that user. Default: the client does not log in. */
-  readonly password?: string
+  readonly password?: string | undefined
   /**
    * `true` uses TLS, and trusts the certificate authorities that Node.js trusts. An object has the options of
    * `tls.connect`, such as `ca`, `cert`, `key` and `servername`. Default: no TLS.
    */
-  readonly tls?: boolean | ConnectionOptions
+  readonly tls?: boolean | ConnectionOptions | undefined
   /** Name of the connections in CLIENT LIST of the server. Default: none. */
-  readonly name?: string
+  readonly name?: string | undefined
   /** Number of connections. Default: 2. */
-  readonly poolSize?: number
+  readonly poolSize?: number | undefined
   /** Type of keys: 'utf8' for strings (the default) or 'buffer'. */
-  readonly keyEncoding?: K
+  readonly keyEncoding?: K | undefined
   /** Type of values: 'utf8' for strings (the default), 'json' or 'buffer'. */
-  readonly valueEncoding?: V
+  readonly valueEncoding?: V | undefined
   /** Time limit of a call in milliseconds, including the time to connect. Each call can set its own. Default: 30 000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /**
    * Time limit for connecting in milliseconds, including the lookup of the host and the login. After 500 ms, the other
    * `addresses` are tried too. Default: 5 000.
    */
-  readonly connectTimeoutMs?: number
+  readonly connectTimeoutMs?: number | undefined
   /**
    * Closes a connection with unanswered requests if the server sends nothing for this many milliseconds. The upload of a
    * long value does not count as silence while it makes progress. Default: 30 000.
    */
-  readonly silenceMs?: number
+  readonly silenceMs?: number | undefined
   /**
    * The pause before a lost connection is opened again is random, up to `firstMs` milliseconds at first. This limit
    * doubles with each attempt, up to `mostMs`. Defaults: 50 and 2 000.
    */
-  readonly reconnect?: { readonly firstMs?: number; readonly mostMs?: number }
+  readonly reconnect?: { readonly firstMs?: number | undefined; readonly mostMs?: number | undefined } | undefined
   /** Requests wait while this many bytes on a connection are unanswered. Default: 1 MiB. */
-  readonly windowBytes?: number
+  readonly windowBytes?: number | undefined
   /** Limit of the bytes that wait to be sent; above it, calls are rejected with BUSY. Default: 64 MiB. */
-  readonly queueBytesMax?: number
+  readonly queueBytesMax?: number | undefined
   /** Longest value that the client accepts in a reply. Default: 1 GiB. */
-  readonly valueBytesMax?: number
+  readonly valueBytesMax?: number | undefined
   /** Replaces the clock, randomness and sockets in tests. @internal */
   readonly environment?: Environment
 }

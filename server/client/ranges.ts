@@ -7,16 +7,19 @@ import { type Input, type KeyEncoding, keyBytes } from './encoding.ts'
 /** The same bounds as in the library. An omitted bound is unlimited. */
 export interface RangeOptions<Key> {
   /** Only keys greater than this one. */
-  readonly gt?: Input<Key>
+  readonly gt?: Input<Key> | undefined
   /** Only keys greater than or equal to this one. */
-  readonly gte?: Input<Key>
+  readonly gte?: Input<Key> | undefined
   /** Only keys less than this one. */
-  readonly lt?: Input<Key>
+  readonly lt?: Input<Key> | undefined
   /** Only keys less than or equal to this one. */
-  readonly lte?: Input<Key>
+  readonly lte?: Input<Key> | undefined
   /** Only keys with this prefix. */
-  readonly prefix?: Input<Key>
+  readonly prefix?: Input<Key> | undefined
 }
+
+/** The range of a deletion. No bound may be undefined, because `{ prefix: tenant }` would then select all keys. */
+export type DeletionRange<Key> = { readonly [Bound in keyof RangeOptions<Key>]?: Input<Key> }
 
 /**
  * The range in bytes; undefined if it cannot contain any key.

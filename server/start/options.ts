@@ -22,9 +22,11 @@ type SectionOf<Name> = Name extends `${infer Section}.${string}` ? Section : nev
  * The keys of the configuration file, for example `{ limits: { connections: 100 } }`. Sizes are texts such as '64MiB'.
  */
 export type Config = {
-  readonly [Section in SectionOf<KeyName>]?: {
-    readonly [Name in KeyName as Name extends `${Section}.${infer Key}` ? Key : never]?: Given<Values[Name]>
-  }
+  readonly [Section in SectionOf<KeyName>]?:
+    | {
+        readonly [Name in KeyName as Name extends `${Section}.${infer Key}` ? Key : never]?: Given<Values[Name]>
+      }
+    | undefined
 } & { readonly peers?: Values['peers'] | undefined }
 
 /** Receives lines of text. `console` is a valid logger, and so are those of pino and winston. */

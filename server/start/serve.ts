@@ -183,12 +183,12 @@ export class EmbeddedServer {
   async client<K extends KeyEncoding = 'utf8', V extends ValueEncoding = 'utf8'>(
     options: EmbeddedClientOptions<K, V> = {}
   ): Promise<Client<KeyOf<K>, ValueOf<V>>> {
-    const place = placeOptions.find((name) => name in options)
+    const place = placeOptions.find((name) => Reflect.get(options, name) !== undefined)
     if (place !== undefined) throw invalid(`server.client() connects in memory: leave ${place} out.`)
     this.#checkOpen()
     const client = await Client.connect<K, V>({
-      ...(options.user === undefined && options.password === undefined && this.#login),
       ...options,
+      ...(options.user === undefined && options.password === undefined && this.#login),
       socket: memory,
       environment: { ...realEnvironment, dial: (target) => this.#dialFor(target) }
     })

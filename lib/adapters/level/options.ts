@@ -24,21 +24,21 @@ export interface VarveLevelOptions<Key, Value>
   extends AbstractDatabaseOptions<Key, Value>,
     Pick<OpenOptions, PassedOn> {
   /** true means 'lz4', and false means 'none'. */
-  readonly compression?: OpenOptions['compression'] | boolean
+  readonly compression?: OpenOptions['compression'] | boolean | undefined
   /** classic-level's name of `blockCacheBytes`. */
-  readonly cacheSize?: number
+  readonly cacheSize?: number | undefined
   /** classic-level's name of `memtableBytes`. */
-  readonly writeBufferSize?: number
+  readonly writeBufferSize?: number | undefined
   /** classic-level's name of `tableBytes`. */
-  readonly maxFileSize?: number
+  readonly maxFileSize?: number | undefined
   /** true: shares the directory with the instances in other threads of this process. */
-  readonly multithreading?: boolean
+  readonly multithreading?: boolean | undefined
 }
 
 /** The option that `put`, `del` and `batch` have in addition to those of abstract-level. */
 export interface SyncOption {
   /** true: resolves when the write is on disk. */
-  readonly sync?: boolean
+  readonly sync?: boolean | undefined
 }
 
 /** @internal */

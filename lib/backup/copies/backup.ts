@@ -32,7 +32,7 @@ export interface BackupOptions extends CopyOptions, BucketOptions {
    * false copies all tables again, even those that an earlier backup has stored. This repairs damaged files of earlier
    * backups. Default true.
    */
-  readonly incremental?: boolean
+  readonly incremental?: boolean | undefined
 }
 
 /** The result of `backup`. */

@@ -90,11 +90,11 @@ export async function backupsIn(
 /** Options of `pruneBackups`. Either `keep` or `remove` must be given. */
 export interface PruneOptions extends ListBackupsOptions {
   /** Keeps this many of the newest backups of each database, and removes its older ones. */
-  readonly keep?: number
+  readonly keep?: number | undefined
   /** With `keep`: prunes only the database that has made the backup with this number. @internal */
   readonly databaseOf?: number
   /** Removes the backups with these numbers. */
-  readonly remove?: readonly number[]
+  readonly remove?: readonly number[] | undefined
 }
 
 /** The result of `pruneBackups`. */
@@ -231,7 +231,7 @@ export interface VerifiedBackup {
 /** Options of `verifyBackup`. */
 export interface VerifyBackupOptions extends CopyOptions, BucketOptions, StorageKeyOptions {
   /** The number of the backup to verify. Default: all backups. */
-  readonly backup?: number
+  readonly backup?: number | undefined
 }
 
 /** @internal */

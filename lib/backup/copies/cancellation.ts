@@ -8,9 +8,9 @@ import { checkOptions as checkNames } from '../../base/known-options.ts'
 /** Options of all calls that copy, verify or repair a database. */
 export interface CopyOptions {
   /** Called after each table with the number of processed bytes and the total number of bytes. */
-  readonly onProgress?: (done: number, total: number) => void
+  readonly onProgress?: ((done: number, total: number) => void) | undefined
   /** Aborting this signal cancels the call, which then rejects with VARVE_ABORTED. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** @internal */

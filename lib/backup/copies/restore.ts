@@ -22,7 +22,7 @@ import { mayContinueAfter, Target } from './target.ts'
 /** Options of `restore`. */
 export interface RestoreOptions extends CopyOptions, BucketOptions, StorageKeyOptions, TakeoverOption {
   /** The number of the backup. Default: the newest backup. */
-  readonly backup?: number
+  readonly backup?: number | undefined
   /** Only for an archive: restores the writes up to this time. A text needs its zone, as in `2026-01-31T12:00:00Z`. */
   readonly time?: Date | number | string | undefined
   /** Only for an archive: restores the whole records up to this sequence. */

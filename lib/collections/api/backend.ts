@@ -113,29 +113,29 @@ export interface CollectionRequest<Name extends keyof Answers = keyof Answers> {
 /** Options of every call of a collection. */
 export interface CollectionCallOptions {
   /** Only in a client: the time limit in milliseconds. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Only in a client: rejects the call when it is aborted. A request that was already sent may still be executed. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** Options of the calls that read a collection. */
 export interface CollectionReadOptions extends CollectionCallOptions {
   /** A result of `db.snapshot()` to read from. Not in a transaction or a client. */
-  readonly snapshot?: { readonly sequence: number; readonly timeMs: number }
+  readonly snapshot?: { readonly sequence: number; readonly timeMs: number } | undefined
 }
 
 /** Options of the calls that change a collection. */
 export interface CollectionWriteOptions extends CollectionCallOptions {
   /** true: resolves only when the write is on disk. A transaction takes this option itself. */
-  readonly sync?: boolean
+  readonly sync?: boolean | undefined
 }
 
 /** Options of the calls that take elements, and can wait for them. Not in a transaction. */
 export interface CollectionWaitOptions extends Omit<CollectionWriteOptions, 'signal'> {
   /** If there is no element, waits this long for one. Infinity waits without a limit. Default: 0. */
-  readonly waitMs?: number
+  readonly waitMs?: number | undefined
   /** Ends the wait, and rejects the call. A call that has already taken an element resolves to it. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** The pages of an iteration. @internal */

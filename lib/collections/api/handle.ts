@@ -32,7 +32,7 @@ export interface CollectionIterator<Element> extends AsyncIterableIterator<Eleme
 /** Options of `randomMany`. */
 export interface RandomOptions extends CollectionReadOptions {
   /** true: an element may be chosen several times, and the result has exactly `count` elements unless there are none. */
-  readonly repeats?: boolean
+  readonly repeats?: boolean | undefined
 }
 
 /** More elements than this are encoded and decoded in slices. */

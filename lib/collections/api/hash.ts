@@ -7,9 +7,9 @@ import { type CollectionIterator, type Decode, Handle, itemBy, type RandomOption
 /** When fields expire. At most one of the two may be given. */
 export interface FieldExpiryOptions extends CollectionWriteOptions {
   /** Milliseconds until they expire. */
-  readonly ttl?: number
+  readonly ttl?: number | undefined
   /** Milliseconds since 1970, or a Date. A time that has passed removes the fields. */
-  readonly expiresAt?: number | Date
+  readonly expiresAt?: number | Date | undefined
 }
 
 const expiryOptions = ['ttl', 'expiresAt']
@@ -70,7 +70,7 @@ export class Hash<Field = string, Value = string> {
   async set(
     field: Input<Field>,
     value: Input<Value>,
-    options?: FieldExpiryOptions & { readonly only?: 'new' }
+    options?: FieldExpiryOptions & { readonly only?: 'new' | undefined }
   ): Promise<boolean> {
     const items = [this.#fields.encode(field), this.#values.encode(value)]
     const only = this.#handle.oneOf('only', options?.only, ['new'])

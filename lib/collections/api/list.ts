@@ -16,15 +16,15 @@ export interface ListDeleteOptions extends CollectionWriteOptions {
   /** The most occurrences to remove. Default: all. */
   readonly limit?: number
   /** true: begins at the end of the list. */
-  readonly reverse?: boolean
+  readonly reverse?: boolean | undefined
 }
 
 /** Options of `moveTo`. */
 export interface MoveOptions extends CollectionWaitOptions {
   /** Where the value is taken. Default: 'start'. */
-  readonly from?: 'start' | 'end'
+  readonly from?: 'start' | 'end' | undefined
   /** Where the value is added. Default: 'end'. */
-  readonly to?: 'start' | 'end'
+  readonly to?: 'start' | 'end' | undefined
 }
 
 const atStart: Flags = { isLast: false }
@@ -170,7 +170,7 @@ export class List<Value = string> {
   }
 
   /** Iterates over the values; with `reverse` from the last to the first. */
-  values(options?: CollectionReadOptions & { readonly reverse?: boolean }): CollectionIterator<Value> {
+  values(options?: CollectionReadOptions & { readonly reverse?: boolean | undefined }): CollectionIterator<Value> {
     const flags = options?.reverse === true ? atEnd : atStart
     return this.#handle.iterate(this.#value, this.#handle.ranks(), options, flags, ['reverse'])
   }

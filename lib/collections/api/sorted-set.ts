@@ -18,37 +18,44 @@ export type ScoredMember<Member> = [member: Member, score: number]
 
 /** At most one lower and one upper bound. */
 export interface Between<Bound> {
-  readonly gt?: Bound
-  readonly gte?: Bound
-  readonly lt?: Bound
-  readonly lte?: Bound
+  readonly gt?: Bound | undefined
+  readonly gte?: Bound | undefined
+  readonly lt?: Bound | undefined
+  readonly lte?: Bound | undefined
 }
 
 /** Selects members by at most one of its properties; without any, all members. */
 export interface SortedSetSelection<Member> {
   /** From `start` up to, but not including, `end`. Negative ranks count from the end. */
-  readonly rank?: { readonly start?: number; readonly end?: number }
-  readonly score?: Between<number>
+  readonly rank?: { readonly start?: number | undefined; readonly end?: number | undefined } | undefined
+  readonly score?: Between<number> | undefined
   /** By the bytes of the members. It has a meaning only if all members have the same score. */
-  readonly member?: Between<Input<Member>>
+  readonly member?: Between<Input<Member>> | undefined
+}
+
+/** The selection of `deleteRange` of a sorted set. No bound may be undefined. */
+export interface SortedSetDeletion<Member> {
+  readonly rank?: { readonly start?: number; readonly end?: number } | undefined
+  readonly score?: { readonly [Bound in keyof Between<number>]?: number } | undefined
+  readonly member?: { readonly [Bound in keyof Between<Member>]?: Input<Member> } | undefined
 }
 
 /** Options of `range`, and of the iterators of a sorted set. */
 export interface SortedSetRange<Member> extends SortedSetSelection<Member>, CollectionReadOptions {
   /** true: from the highest score to the lowest. Ranks count in this direction, too. */
-  readonly reverse?: boolean
+  readonly reverse?: boolean | undefined
   /** How many selected members are skipped. Not with `rank`. */
-  readonly offset?: number
+  readonly offset?: number | undefined
   /** The most members to return. Not with `rank`. */
-  readonly limit?: number
+  readonly limit?: number | undefined
 }
 
 /** Options of `add` and `addMany` of a sorted set. */
 export interface SortedSetAddOptions extends CollectionWriteOptions {
   /** 'new': changes no score of an existing member. 'existing': adds no member. */
-  readonly only?: 'new' | 'existing'
+  readonly only?: 'new' | 'existing' | undefined
   /** The score of an existing member changes only in this direction. */
-  readonly direction?: 'up' | 'down'
+  readonly direction?: 'up' | 'down' | undefined
 }
 
 /** One or several sorted sets or sets of the same space, transaction or client. The members of a set have the score 1. */
@@ -58,9 +65,9 @@ export type OtherSortedSets<Member> =
 /** Options of `union` and `intersection` of a sorted set. */
 export interface SortedSetCombineOptions extends CollectionReadOptions {
   /** The factors for the scores of this set and of each other one. Default: all 1. */
-  readonly weights?: readonly number[]
+  readonly weights?: readonly number[] | undefined
   /** How the scores of a member are combined. Default: 'sum'. */
-  readonly aggregate?: 'sum' | 'min' | 'max'
+  readonly aggregate?: 'sum' | 'min' | 'max' | undefined
 }
 
 const lowest: Flags = { isLast: false }
@@ -116,7 +123,7 @@ export class SortedSet<Member = string> {
   /** Resolves to the number of members before this one, or with `reverse` after it; undefined if it is missing. */
   async rank(
     member: Input<Member>,
-    options?: CollectionReadOptions & { readonly reverse?: boolean }
+    options?: CollectionReadOptions & { readonly reverse?: boolean | undefined }
   ): Promise<number | undefined> {
     const flags = options?.reverse === true ? highest : lowest
     return this.#handle.read('find', [this.#members.encode(member)], options, flags, ['reverse'])
@@ -156,7 +163,7 @@ export class SortedSet<Member = string> {
   }
 
   /** Removes the members that `rank`, `score` or `member` selects. Resolves to their number. */
-  async deleteRange(options: SortedSetSelection<Member> & CollectionWriteOptions, ...further: []): Promise<number> {
+  async deleteRange(options: SortedSetDeletion<Member> & CollectionWriteOptions, ...further: []): Promise<number> {
     this.#handle.checkFurther(further)
     const by = selectors.find((name) => isObject(options?.[name]))
     if (by === undefined)

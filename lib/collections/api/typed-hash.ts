@@ -40,7 +40,7 @@ export interface TypedHash<Fields extends object>
   set<Name extends NameIn<Fields>>(
     field: Name,
     value: Input<Fields[Name]>,
-    options?: FieldExpiryOptions & { readonly only?: 'new' }
+    options?: FieldExpiryOptions & { readonly only?: 'new' | undefined }
   ): Promise<boolean>
   setMany(entries: Iterable<InputIn<Fields>>, options?: FieldExpiryOptions): Promise<number>
   increment(field: CounterIn<Fields>, by?: number, options?: CollectionWriteOptions): Promise<number>

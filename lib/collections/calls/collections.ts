@@ -42,7 +42,7 @@ export type MemberOf<Asked> = [MemberEncoding] extends [Asked]
     : ValueOf<Asked, string>
 
 type MembersFor<Name extends string, Type> = [Type] extends [string]
-  ? { readonly [Option in Name]?: 'utf8' | 'json' | 'msgpack' | 'ordered' | Codec<Type> }
+  ? { readonly [Option in Name]?: 'utf8' | 'json' | 'msgpack' | 'ordered' | Codec<Type> | undefined }
   : {
       readonly [Option in Name]:
         | NonNullable<EncodingsFor<Type, Type, never, never>['keyEncoding']>
@@ -70,7 +70,7 @@ export class Collections<Key, Value> {
   /** Returns the hash at a key. Its fields are strings, and its values have the encoding of the space. */
   hash<AskedField extends MemberEncoding = MemberEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<Key>,
-    options?: { readonly fieldEncoding?: AskedField; readonly valueEncoding?: AskedValue }
+    options?: { readonly fieldEncoding?: AskedField | undefined; readonly valueEncoding?: AskedValue | undefined }
   ): Hash<MemberOf<AskedField>, ValueOf<AskedValue, Value>>
   /** Returns the hash at a key, with a type for each field: `db.hash<User>('user:1', { valueEncoding: 'json' })`. */
   hash<Fields extends object>(
@@ -93,7 +93,7 @@ export class Collections<Key, Value> {
   /** Returns the list at a key. Its values have the encoding of the space. */
   list<AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<Key>,
-    options?: { readonly valueEncoding?: AskedValue }
+    options?: { readonly valueEncoding?: AskedValue | undefined }
   ): List<ValueOf<AskedValue, Value>>
   /** Returns the list at a key, with an explicit type: `db.list<Job>('jobs', { valueEncoding: 'json' })`. */
   list<ItsValue>(key: Input<Key>, ...options: OptionsFor<ValueEncodingFor<ItsValue, Value>>): List<ItsValue>
@@ -106,7 +106,7 @@ export class Collections<Key, Value> {
   /** Returns the set at a key. Its members are strings. To store a value under a key, call `put`. */
   set<AskedMember extends MemberEncoding = MemberEncoding>(
     key: Input<Key>,
-    options?: { readonly memberEncoding?: AskedMember }
+    options?: { readonly memberEncoding?: AskedMember | undefined }
   ): MemberSet<MemberOf<AskedMember>>
   /** Returns the set at a key, with an explicit type: `db.set<number>('ids', { memberEncoding: 'json' })`. */
   set<Member>(key: Input<Key>, ...options: OptionsFor<MembersFor<'memberEncoding', Member>>): MemberSet<Member>
@@ -119,7 +119,7 @@ export class Collections<Key, Value> {
   /** Returns the sorted set at a key. Its members are strings. */
   sortedSet<AskedMember extends MemberEncoding = MemberEncoding>(
     key: Input<Key>,
-    options?: { readonly memberEncoding?: AskedMember }
+    options?: { readonly memberEncoding?: AskedMember | undefined }
   ): SortedSet<MemberOf<AskedMember>>
   /**
    * Returns the sorted set at a key, with an explicit type: `db.sortedSet<number>('ids', { memberEncoding: 'json' })`.
@@ -134,7 +134,7 @@ export class Collections<Key, Value> {
   /** Returns the stream at a key. The values of its fields have the encoding of the space. */
   stream<AskedValue extends ValueEncoding = ValueEncoding>(
     key: Input<Key>,
-    options?: { readonly valueEncoding?: AskedValue }
+    options?: { readonly valueEncoding?: AskedValue | undefined }
   ): Stream<Record<string, ValueOf<AskedValue, Value>>>
   /** Returns the stream at a key, with an explicit type: `db.stream<Order>('orders', { valueEncoding: 'json' })`. */
   stream<Fields extends object>(
@@ -150,7 +150,7 @@ export class Collections<Key, Value> {
   /** Resolves to the type of what a key holds, or to undefined if the key is missing. */
   async type(
     key: Input<Key>,
-    options?: { readonly snapshot?: { readonly sequence: number; readonly timeMs: number } }
+    options?: { readonly snapshot?: { readonly sequence: number; readonly timeMs: number } | undefined }
   ): Promise<KeyType | undefined> {
     const place = this.#place(key)
     if (options !== undefined) checkOptions('type', options, place.backend.readOptions)

@@ -8,16 +8,19 @@ import { type KeyEncoding, keyEncodingOf } from '../../bytes/encodings.ts'
 /** A range of keys. A key must meet all of its bounds. The names of the bounds are those of abstract-level. */
 export interface RangeOptions<Key> {
   /** Only keys greater than this one. */
-  readonly gt?: Key
+  readonly gt?: Key | undefined
   /** Only keys greater than or equal to this one. */
-  readonly gte?: Key
+  readonly gte?: Key | undefined
   /** Only keys less than this one. */
-  readonly lt?: Key
+  readonly lt?: Key | undefined
   /** Only keys less than or equal to this one. */
-  readonly lte?: Key
+  readonly lte?: Key | undefined
   /** Only keys that begin with this prefix. */
-  readonly prefix?: Key
+  readonly prefix?: Key | undefined
 }
+
+/** The range of a deletion. No bound may be undefined, because `{ prefix: tenant }` would then select all keys. */
+export type DeletionRange<Key> = { readonly [Bound in keyof RangeOptions<Key>]?: Key }
 
 /** @internal */
 export type { Bounds }

@@ -22,22 +22,22 @@ export interface IteratorOptions<Key, AskedKey extends KeyEncoding = never, Aske
   extends RangeOptions<Key>,
     CallEncodings<AskedKey, AskedValue> {
   /** true: iterates from the last key of the range to the first. */
-  readonly reverse?: boolean
+  readonly reverse?: boolean | undefined
   /** The maximum number of entries; -1 or Infinity for all. */
-  readonly limit?: number
+  readonly limit?: number | undefined
   /** Reads the state of this snapshot. Default: the state at the call. */
-  readonly snapshot?: Snapshot
+  readonly snapshot?: Snapshot | undefined
   /** Aborting this signal ends the iteration: waiting and further reads reject with VARVE_ABORTED. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** false: keys are not read; they are undefined in the returned entries. */
-  readonly keys?: boolean
+  readonly keys?: boolean | undefined
   /** false: values are not read; they are undefined in the returned entries. */
-  readonly values?: boolean
+  readonly values?: boolean | undefined
   /**
    * false: blocks that are read from tables are not added to the block cache. By default, a long scan adds blocks only
    * while the cache has free space.
    */
-  readonly fillCache?: boolean
+  readonly fillCache?: boolean | undefined
   /** @see PageRequest @internal */
   readonly heads?: PageRequest['heads']
 }
@@ -45,14 +45,16 @@ export interface IteratorOptions<Key, AskedKey extends KeyEncoding = never, Aske
 /** The option of `keys`, `count` and `estimateCount` for collections, which all other reads of ranges skip. */
 export interface CollectionsOption {
   /** true: includes the keys that hold a hash, a list, a set or a sorted set. */
-  readonly collections?: boolean
+  readonly collections?: boolean | undefined
 }
 
 /**
  * The option `heads` for the options of a call.
  * @internal
  */
-export function headsOf(options: CollectionsOption & { readonly values?: boolean }): 'included' | undefined {
+export function headsOf(
+  options: CollectionsOption & { readonly values?: boolean | undefined }
+): 'included' | undefined {
   if (options.collections !== true) return undefined
   if (options.values === false) return 'included'
   throw invalid('A collection has no value, so only keys() and count() take the option collections.')

@@ -7,9 +7,9 @@ import { aheadAdvice, aheadMsMax, slowSpeed, type Time } from '../log/time.ts'
 /** When an entry expires. At most one of the options may be given; without them the entry does not expire. */
 export interface ExpiryOptions {
   /** Milliseconds until the entry expires. */
-  readonly ttl?: number
+  readonly ttl?: number | undefined
   /** When the entry expires, as milliseconds since 1970 or a Date. */
-  readonly expiresAt?: number | Date
+  readonly expiresAt?: number | Date | undefined
 }
 
 /** @internal */

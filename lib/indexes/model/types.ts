@@ -27,22 +27,22 @@ export type AnyIndexes = Readonly<Record<string, IndexKey>>
 /** Options of `index`. */
 export interface IndexOptions {
   /** true: a write rejects with VARVE_DUPLICATE_KEY if it would give two entries the same index key. */
-  readonly unique?: boolean
+  readonly unique?: boolean | undefined
   /** The index is built again when this value changes. Default: the source text of the function. */
-  readonly version?: string | number
+  readonly version?: string | number | undefined
   /** true: an index by field also covers the fields of hashes. */
-  readonly hashes?: boolean
+  readonly hashes?: boolean | undefined
   /** With `hashes`: the fields whose text is read as a number, or true for all of them. */
-  readonly numeric?: boolean | readonly string[]
+  readonly numeric?: boolean | readonly string[] | undefined
   /**
    * true: an index by field also stores the entries whose field, or first column, is null or absent. Queries that include
    * them then need no scan. It changes no result.
    */
-  readonly nulls?: boolean
+  readonly nulls?: boolean | undefined
   /** The options of the vectors that the field has. With them, the index answers `nearest`. */
-  readonly vector?: VectorOptions
+  readonly vector?: VectorOptions | undefined
   /** Called during a build with the number of indexed entries and the number of all entries. */
-  readonly onProgress?: (done: number, total: number) => void
+  readonly onProgress?: ((done: number, total: number) => void) | undefined
 }
 
 /** A range or a list of index keys. A key has to meet all parts that are given. On a field, a bound matches only keys of its type. */
@@ -55,13 +55,13 @@ export interface IndexRange<Wanted = IndexKey> extends RangeOptions<Bound<Wanted
 
 /** The options that iterators of indexes share with queries. */
 export interface IndexReadOptions {
-  readonly reverse?: boolean
+  readonly reverse?: boolean | undefined
   /** The maximum number of entries; -1 or Infinity for all. */
-  readonly limit?: number
+  readonly limit?: number | undefined
   /** Reads the state of this snapshot, which must have been made after the index was ready. */
-  readonly snapshot?: Snapshot
+  readonly snapshot?: Snapshot | undefined
   /** Aborting this signal makes the read reject with VARVE_ABORTED. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** Entries that have the same key in a unique index. */
@@ -112,29 +112,34 @@ export interface Missing {
   readonly missing: true
 }
 
+// As the type of a method, it also accepts a function for a narrower type of values.
+type Filter<Key, Value> = { test(value: Value, key: Key): boolean }['test']
+
 /** The conditions of a query or count. An entry is selected if it meets all of them. */
 export interface Conditions<Key, Value, Indexes = AnyIndexes> {
   /**
    * For each name of an index: an index key, a range, `{ in: [...] }` or `{ missing: true }`. An array is one key of several
    * columns. In an index by field, null matches a field that is null or absent.
    */
-  readonly where?: string extends keyof Indexes
-    ? Readonly<Record<string, IndexKey | IndexRange | Missing>>
-    : { readonly [Name in keyof Indexes]?: Indexes[Name] | IndexRange<Indexes[Name]> | Missing }
+  readonly where?:
+    | (string extends keyof Indexes
+        ? Readonly<Record<string, IndexKey | IndexRange | Missing>>
+        : { readonly [Name in keyof Indexes]?: Indexes[Name] | IndexRange<Indexes[Name]> | Missing })
+    | undefined
   /** A range of the keys of the space. */
-  readonly range?: RangeOptions<RangeKey<Key>>
+  readonly range?: RangeOptions<RangeKey<Key>> | undefined
   /** A search by vector. It selects only the entries that have a vector within `distanceMax`. */
-  readonly nearest?: Nearest
+  readonly nearest?: Nearest | undefined
   /** A condition for which there is no index. */
-  filter?(value: Value, key: Key): boolean
+  readonly filter?: Filter<Key, Value> | undefined
 }
 
 /** The argument of `query`, `page` and `explain`. */
 export interface Query<Key, Value, Indexes = AnyIndexes> extends Conditions<Key, Value, Indexes>, IndexReadOptions {
   /** The name of the index by whose keys the result is sorted. Null and absent fields come first. Default: the keys of the space. */
-  readonly orderBy?: keyof Indexes & string
+  readonly orderBy?: (keyof Indexes & string) | undefined
   /** A vector, whose nearest neighbours come first. */
-  readonly nearest?: Nearest<keyof Indexes & string>
+  readonly nearest?: Nearest<keyof Indexes & string> | undefined
   /** The `cursor` of a page, to continue behind that page, or its `previous`, to get the entries before it. */
   readonly cursor?: string | undefined
 }

@@ -12,6 +12,8 @@ import { databaseExit } from './database-errors.ts'
 import { openBeside } from './sharing.ts'
 import { keyFor } from './storage-key.ts'
 
+export type CopyControls = { readonly [Name in keyof CopyOptions]-?: NonNullable<CopyOptions[Name]> }
+
 type Library = typeof import('../../../lib/index.ts')
 
 export interface JsonFlag {
@@ -21,7 +23,7 @@ export interface JsonFlag {
 /** Runs a function of the library with a progress bar. Ctrl-C aborts it; the library then removes the partial copy. */
 export async function copying<Result>(
   title: string,
-  work: (library: Library, options: Required<CopyOptions>, progress: Progress) => Promise<Result>
+  work: (library: Library, options: CopyControls, progress: Progress) => Promise<Result>
 ): Promise<Result | undefined> {
   const progress = new Progress(title)
   const controller = new AbortController()
@@ -45,7 +47,7 @@ export async function copying<Result>(
 export function copyingFrom<Result>(
   title: string,
   dir: string,
-  work: (db: Database, options: Required<CopyOptions>) => Promise<Result>,
+  work: (db: Database, options: CopyControls) => Promise<Result>,
   layout: Pick<OpenOptions, 'compression'> = {}
 ): Promise<Result | undefined> {
   return copying(title, async (_, options) => {
@@ -58,7 +60,7 @@ export function copyingFrom<Result>(
 export function copyingFromServed<Result>(
   title: string,
   dir: string,
-  work: (copies: Copies, options: Required<CopyOptions>, shardFolder?: string) => Promise<Result>
+  work: (copies: Copies, options: CopyControls, shardFolder?: string) => Promise<Result>
 ): Promise<Result | undefined> {
   return copying(title, async (_, options) => {
     let isMember = false

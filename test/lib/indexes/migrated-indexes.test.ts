@@ -125,6 +125,16 @@ test('a new owner lets the steps pass too', async () => {
   await expectIndexed(db, true, usersOf(db).index('email', byContact, { unique: true }))
 })
 
+test.each([false, true])('beside an owner of the earlier release, with an early declaration: %s', async (isEarly) => {
+  const old = await join(await stored(true))
+  await usersOf(old).index('email', byMail, { unique: true }).ready
+  const db = await join(old.path)
+  const declare = () => usersOf(db).index('email', byContact, { unique: true })
+  const early = isEarly ? declare() : undefined
+  await db.migrate(stepsOf())
+  await expectIndexed(db, true, early ?? declare())
+})
+
 test('a call with nothing to do mends an index that has failed before the migration of another process', async () => {
   const db = await join(await stored(false))
   const index = usersOf(db).index('email', byContact)

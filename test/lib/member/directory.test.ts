@@ -115,6 +115,18 @@ test('a read-only database over the storage of a member returns its whole log, w
   ])
 })
 
+test('a member keeps the record of migrations, and runs no step', async () => {
+  const path = scratch()
+  const steps = ['a', 'b'].map((name) => ({ name, run() {} }))
+  const db = await open(path)
+  await db.migrate(steps.slice(0, 1))
+  await db.close()
+  await becomeMember(path, newMember)
+  await using reader = await open(path, { readOnly: true })
+  expect(await reader.migrate(steps.slice(0, 1))).toEqual([])
+  expect((await failureOf(() => reader.migrate(steps))).code).toBe('VARVE_MEMBER')
+})
+
 test('a checkpoint of a member is an independent database', async () => {
   const path = scratch()
   await becomeMember(path, newMember)

@@ -101,6 +101,13 @@ describe('programs compile', () => {
     }
   )
 
+  test('the recipe for hot reloads keeps the type of the database', () => {
+    const directory = project('reload')
+    const [recipe] = blocksOf({ path: 'docs/library/hosts.md', text: pageAt('docs/library/hosts.md') }, '[jt]s')
+    writeFileSync(join(directory, 'program.ts'), `${recipe}\n// @ts-expect-error\nawait db.put('key', 1)\n`)
+    expect(compile(directory, join(modules, 'typescript'), nodenext, ['program.ts'])).toBe('')
+  })
+
   test('where @types/node is missing, the compiler says so', () => {
     const directory = project('without', { hasNodeTypes: false })
     writeFileSync(join(directory, 'program.ts'), "import { open } from 'varve'\nawait open('./data')\n")

@@ -29,7 +29,7 @@ export type StreamTrim = (
     }
 ) & {
   /** true: may keep about 100 entries more, and removes them at once, which writes less. */
-  readonly approximate?: boolean
+  readonly approximate?: boolean | undefined
 }
 
 /** Options of `add` of a stream. */
@@ -43,7 +43,7 @@ export interface StreamAddOptions extends CollectionWriteOptions {
 /** Options of `range` and `entries` of a stream. */
 export interface StreamRange extends IdRange, CollectionReadOptions {
   /** true: from the newest entry to the oldest. */
-  readonly reverse?: boolean
+  readonly reverse?: boolean | undefined
 }
 
 /** Where the reading of a stream begins. */

@@ -36,9 +36,9 @@ export interface TransactionOptions {
    * How often the transaction may be repeated after a conflict, before it rejects with VARVE_CONFLICT. Default: until
    * it succeeds, or turns out to conflict with itself.
    */
-  readonly retries?: number
+  readonly retries?: number | undefined
   /** true: resolves only when the writes are on disk, whatever the durability of the database. */
-  readonly sync?: boolean
+  readonly sync?: boolean | undefined
 }
 
 /** @internal */
