@@ -5,7 +5,7 @@ import { type Backup, type BackupOptions, backup } from '../backup/copies/backup
 import { type Checkpoint, type CheckpointOptions, checkpoint } from '../backup/copies/checkpoint.ts'
 import type { CopySource } from '../backup/copies/source.ts'
 import { unlessInterrupted } from '../base/abort.ts'
-import { checkArguments } from '../base/arguments.ts'
+import { checkArguments, checkFurther } from '../base/arguments.ts'
 import type { DataFormat } from '../base/data-format.ts'
 import { invalid, type VarveError } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
@@ -38,6 +38,7 @@ import { compressionOf } from '../options/options.ts'
 import { isUnset, unsetKey } from '../options/unset-keys.ts'
 import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
+import { Migrator } from './migrations.ts'
 import { ofDatabase } from './parameters.ts'
 import { noteClose } from './pending-closes.ts'
 import { runReaderCopy } from './reader-copies.ts'
@@ -51,6 +52,14 @@ import { Transaction } from './transaction.ts'
  */
 type TransactionOf<Key, Value> = Transaction<Key, Value> &
   (Value extends string | number | boolean | bigint | symbol | object | null | undefined ? unknown : Transaction<Key>)
+
+/** A step of `db.migrate`. */
+export interface Migration<Key = string, Value = string> {
+  /** Identifies the step in the database, so it must never change. */
+  readonly name: string
+  /** Changes the data. It runs again if it was interrupted or has thrown, so it has to accept its own results. */
+  readonly run: (db: Database<Key, Value>) => unknown
+}
 
 /**
  * An open database, returned by `open`.
@@ -275,7 +284,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * Removes a space and all of its entries in one atomic write. Does nothing if the space does not exist. Existing
    * `Space` objects for it refuse all calls with VARVE_CLOSED afterwards. Open iterators still return its entries.
    */
-  async dropSpace(name: string, options?: { readonly sync?: boolean }, ...further: []): Promise<void> {
+  async dropSpace(name: string, options?: { readonly sync?: boolean | undefined }, ...further: []): Promise<void> {
     this.components.checkWritable()
     checkArguments(ofDatabase.dropSpace, options, ...further)
     const dropped = this.components.admin.dropSpace(name, options?.sync === true)
@@ -370,6 +379,22 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
       const result = work(new Transaction<Key, Value>(components, attempt, this) as TransactionOf<Key, Value>)
       return unlessInterrupted(Promise.resolve(result), components.byClosing)
     }, options)
+  }
+
+  /**
+   * Runs the steps that the database has not had yet, in their order, and records each one when it has ended. A step that
+   * was interrupted or has thrown runs again at the next call. Of several threads or processes, one runs the steps and
+   * the others wait. With nothing to do, the call only reads. Resolves to the names of the steps that this call has run.
+   *
+   * @throws VarveError: VARVE_MIGRATION_MISMATCH (if the recorded steps are not the first ones of the list),
+   *   VARVE_READ_ONLY, VARVE_MEMBER, VARVE_CLOSED; and what a step throws
+   * @example
+   * await db.migrate([{ name: 'remove drafts', run: (db) => db.clear({ prefix: 'draft:' }) }])
+   */
+  async migrate(steps: readonly Migration<Key, Value>[], ...further: []): Promise<string[]> {
+    this.components.checkOpen()
+    checkFurther('migrate', further)
+    return new Migrator<Database<Key, Value>>(this, this.components, steps).run()
   }
 
   /**

@@ -5,6 +5,8 @@
 //
 // A new or changed declaration is a write. A build or sweep that an earlier run has left waits for the activation of the
 // database (components/activation.ts).
+//
+// During a migration, a write also passes a unique index without its function, and an index whose function fails on it.
 
 import { noop } from '../../base/empty.ts'
 import { invalid, isArchiveConflict, VarveError } from '../../base/errors.ts'
@@ -37,7 +39,7 @@ import { sinkOf } from '../model/sink.ts'
 import { everything } from '../model/spans.ts'
 import { isNewValue, undeclaredError } from '../write/refusals.ts'
 import { allowWorkOn } from '../write/work.ts'
-import { changesOf, changesOfCollection, deriveChanges, noteMiss } from './batch-changes.ts'
+import { changesOf, changesOfCollection, deriveChanges, firstRefusal, noteMiss } from './batch-changes.ts'
 import { hasMark, isStoredAsUnique, readRecords, recordsNow } from './catalog.ts'
 import { LiveIndex } from './live-index.ts'
 import { agreesWithFunction, agreesWithIndex } from './sample.ts'
@@ -122,6 +124,26 @@ export class IndexedSpace implements Derived {
 
   static #allLive(context: IndexContext): LiveIndex[] {
     return IndexedSpace.#all(context).flatMap((indexed) => [...indexed.#live.values()])
+  }
+
+  /** The indexes by function that this database has declared. */
+  static byFunction(context: IndexContext): LiveIndex[] {
+    const all = IndexedSpace.#all(context).flatMap((one) => one.#shared?.of(one.space) ?? [...one.#live.values()])
+    return all.filter(({ definition }) => definition.keysOf !== undefined)
+  }
+
+  /** Declares the indexes by function again that have failed, because a migration has changed their entries since. */
+  static redeclareFailed(context: Context): void {
+    const { readOnly, attach } = context.settings
+    if (context.isClosed || readOnly || (attach && context.declarations === undefined)) return
+    for (const live of IndexedSpace.byFunction(context)) {
+      try {
+        if ((live.failure ?? live.refusal) === undefined) continue
+        live.successor = IndexedSpace.of(context, live.space).declare(live.definition)
+      } catch (error) {
+        report(context, `building the index '${live.record.name}'`, error)
+      }
+    }
   }
 
   /** The ids under which the indexes of a space store their entries. */
@@ -533,6 +555,8 @@ export class IndexedSpace implements Derived {
     const indexes: LiveIndex[] = []
     for (const record of records) {
       const live = this.#live.get(record.name)
+      const mayPass = record.definition === undefined && this.store.context.migrationRunner !== undefined
+      if (mayPass && live !== undefined) live.failure ??= passedIndexError(record.name, firstRefusal(live, operations))
       if (live !== undefined && live.failure === undefined) {
         if (live.isInterrupted && live.definition.isUnique && hasPuts) throw interruptedBuildError(record.name)
         if (live.diskFault !== undefined && live.blocksPuts && hasPuts && batch.puts > 0)
@@ -541,9 +565,10 @@ export class IndexedSpace implements Derived {
         if (live.isStored) indexes.push(live)
         continue
       }
-      if (hasPuts && live === undefined && record.definition === undefined)
+      const needsCheck = hasPuts && !mayPass
+      if (needsCheck && live === undefined && record.definition === undefined)
         this.#checkUndeclared(record, operations, source)
-      else if (hasPuts && batch.puts > 0 && !this.store.context.skipsUnbuiltIndexes)
+      else if (needsCheck && batch.puts > 0 && !this.store.context.skipsUnbuiltIndexes)
         this.#checkUnmaintained(record, live)
       if (!isOutdatedIn(source, systemSpace, record.id)) noteOutdated(sinkOf(batch), systemSpace, record.id)
     }
@@ -593,6 +618,14 @@ export const droppedIndexError = (name: string): VarveError =>
   new VarveError(
     'VARVE_CLOSED',
     `The index '${name}' was dropped or replaced. Call index('${name}', …) again to get the present one.`
+  )
+
+const passedIndexError = (name: string, cause: Error | undefined): VarveError | undefined =>
+  cause &&
+  new VarveError(
+    'VARVE_CLOSED',
+    `The index '${name}' cannot be read until the migration has ended, which has written past it: ${cause.message}`,
+    { cause }
   )
 
 const interruptedBuildError = (name: string): VarveError =>

@@ -24,6 +24,7 @@ import { Link } from '../rpc/link.ts'
 import { receivedError } from '../rpc/messages.ts'
 import { RemoteCaches } from '../rpc/remote-caches.ts'
 import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
+import { RemoteMigrating } from '../rpc/remote-migrating.ts'
 import { RemoteSource } from '../rpc/remote-source.ts'
 import { DeclaredIndexes } from './declared-indexes.ts'
 import { findLogEnd } from './log-end.ts'
@@ -86,6 +87,7 @@ class SharingProcess implements AccessRules, MirrorUser {
   readonly #components: Components
   readonly #link: Link
   readonly #source: RemoteSource
+  readonly #migrating: RemoteMigrating
   readonly #mirror: Mirror
   readonly #election: OwnerElection
   readonly #admin: RemoteAdmin
@@ -119,6 +121,7 @@ class SharingProcess implements AccessRules, MirrorUser {
       onReplies: (timeMs) => components.time.reach(timeMs)
     })
     this.#source = new RemoteSource(this.#link, components)
+    this.#migrating = new RemoteMigrating(this.#link)
     this.#mirror = found?.mirror ?? new Mirror(components)
     this.#shared = found
     this.#opens = candidacy.opens
@@ -138,6 +141,7 @@ class SharingProcess implements AccessRules, MirrorUser {
       access: this,
       admin: this.#admin,
       declarations: this.declarations,
+      migrating: this.#migrating,
       treeOf: found,
       isOwner: () => this.isOwner,
       load: () => this.#load(),
@@ -259,8 +263,9 @@ class SharingProcess implements AccessRules, MirrorUser {
     if (isOpening && !isOwner && wire.peerPid === this.#ownership.ownerPid) this.#ownership = ownership
     else this.#noteOwnership(ownership)
     this.#hasConnected = true
+    const isMigrating = this.#migrating.isRunning
     this.#mirror.closePosition()
-    this.outbox.connect(wire, { notice: 'hello', functions, claims, durability, rank, isOpening }, isOwner)
+    this.outbox.connect(wire, { notice: 'hello', functions, claims, durability, rank, isOpening, isMigrating }, isOwner)
     if (this.#rest !== undefined) this.#endRest()
     this.#caches.noteOwner()
   }
