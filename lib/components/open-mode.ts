@@ -45,7 +45,11 @@ export interface OpenMode {
   readonly close?: () => Promise<void>
 }
 
-export interface ConditionalWrites extends Pick<Conditional, keyof Conditional> {
+export interface ConditionalWrites extends Pick<Conditional, Exclude<keyof Conditional, 'decide'>> {
+  /** A function that ignores the sequences of its entries may be given values that the owner has not written yet. */
+  decide<Result>(
+    ...call: [...Parameters<typeof Conditional.prototype.decide<Result>>, ignoresSequences?: boolean]
+  ): Promise<Result>
   /** Lets the owner delete the keys in one batch, in the order of the calls. Resolves to whether each existed. */
   delMany?(space: KnownSpace, keys: readonly SpaceKey[]): Promise<boolean[]>
 }

@@ -299,7 +299,7 @@ export class SpaceWrites {
         }
       }
     }
-    return components.conditional.decide(space, [place], decide, options?.sync === true)
+    return components.conditional.decide(space, [place], decide, options?.sync === true, true)
   }
 
   delAtOwner(keys: readonly unknown[]): Promise<boolean[]> | undefined {

@@ -22,6 +22,7 @@ import { CacheMiss } from '../../base/source.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
 import { isWriteBehind, lastWriteOf } from '../../engine/write/claims.ts'
 import { fetchesMax } from '../../engine/write/decisions.ts'
+import { SlicedCalls } from '../../engine/write/sliced-calls.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import type { CollectionRequest, Cursor, Elements } from '../api/backend.ts'
@@ -76,8 +77,7 @@ export class CollectionCalls {
   #batch: SharedBatch | undefined
   /** The deferred calls at the end of the write queue. Further calls join them until another read or write comes. */
   #deferred: Call[] | undefined
-  /** The latest list of blocked calls. Further calls may join it until it begins. */
-  #blocked: { readonly calls: Call[]; readonly ended: Promise<void> } | undefined
+  readonly #blocked = new SlicedCalls<Call>((calls) => this.#startBlocked(calls))
   /** Once the time of this turn is used up: the promise of the next turn, and the number of calls since. */
   #pause: Promise<void> | undefined
   #lateCalls = 0
@@ -226,23 +226,11 @@ export class CollectionCalls {
     return new Promise((resolve, reject) => {
       const call: Call = { kind, space, request, sync, resolve, reject }
       if (more !== undefined) Object.assign(call, more)
-      if (isBehind(call) || !this.start(call)) this.#block(call)
+      if (isBehind(call) || !this.start(call)) this.#blocked.add(blocked, call, { space, keys: request.keys })
     })
   }
 
-  /** Queues the call behind all blocked writes, and makes later reads and writes of its keys wait for it. */
-  #block(call: Call): void {
-    const { blocked } = this.context.spaces
-    if (this.#blocked === undefined || !blocked.isJoinable(this.#blocked.ended)) {
-      const calls: Call[] = []
-      this.#blocked = { calls, ended: blocked.runSliced(() => this.#startBlocked(calls)) }
-    }
-    this.#blocked.calls.push(call)
-    blocked.claim({ space: call.space, keys: call.request.keys })
-  }
-
   async #startBlocked(calls: readonly Call[]): Promise<void> {
-    if (this.#blocked?.calls === calls) this.#blocked = undefined
     for (const call of calls) {
       try {
         if (!this.start(call)) await this.startLong(call)

@@ -187,7 +187,11 @@ export class BlockedWrites {
    * concern it. With `isDue`, that must not ask again, or it would also wait for later writes.
    */
   beforeRead<Result>(target: Target, read: (isDue: boolean) => Promise<Result>): Promise<Result> | undefined {
-    return this.afterHeldWrites(target, () => read(false)) ?? lastWriteOf(target)?.then(() => read(true))
+    const held = this.afterHeldWrites(target, () => read(false))
+    if (held !== undefined) return held
+    const last = lastWriteOf(target)
+    if (last !== undefined && last === this.#sliced?.last) this.#sliced.isJoinable = false
+    return last?.then(() => read(true))
   }
 
   /**

@@ -9,7 +9,8 @@ import { countIn, countInFromDisk } from '../read/counting.ts'
 import type { EntryReader } from '../read/entry.ts'
 import { diskNeeded, type Tier } from '../read/reader.ts'
 
-export type Expected = 'absent' | 'present' | { readonly sequence: number } | { readonly value: Uint8Array }
+export type Expected =
+  'absent' | 'present' | { readonly sequence: number } | { readonly value: Uint8Array; readonly expiresAt?: number }
 
 export interface KeyCheck {
   readonly type: 'key'
@@ -64,7 +65,8 @@ export class Checker {
     if (expected === 'present') return found !== undefined
     if (found === undefined) return false
     if (wantsValue && found.isTyped) throw holdsCollection(check.key)
-    return 'value' in expected ? found.value.equals(expected.value) : found.sequence === expected.sequence
+    if (!('value' in expected)) return found.sequence === expected.sequence
+    return found.value.equals(expected.value) && found.expiresAt === (expected.expiresAt ?? found.expiresAt)
   }
 
   /** Reads the blocks that the check needs from the disk into the cache. */

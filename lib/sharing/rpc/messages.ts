@@ -13,9 +13,10 @@ import type { SentRequest } from './collection-messages.ts'
 /** What a key must have. 'value': the value of the second operation of the request. */
 export type SentExpected = 'absent' | 'present' | 'value' | { readonly sequence: number }
 
-/** A check of a transaction, with its keys as latin1 text. */
+/** A check of a commit, with its keys and values as latin1 text. */
 export type SentCheck =
   | [space: number, key: string, sequence: number | null]
+  | [space: number, key: string, value: string, expiresAt: number]
   | [space: number, start: string | null, end: string | null, sequence: number, entries: number, withHeads: boolean]
 
 /** The call is answered when it has begun. Its outcome follows as the answer to this question. null: no time limit. */
@@ -27,7 +28,7 @@ export interface SentWait {
 /**
  * `singles` stands for consecutive puts and deletes, each of which has a result of its own. The calls from `writeIf` on
  * concern the key of the first operation of their batch. `reportsExistence` asks which deleted keys existed
- * (existence.ts).
+ * (existence.ts). A commit that `follows` runs after the sender's previous one, and shares its conflict (commit-order.ts).
  */
 export type Call =
   | { readonly type: 'attach' }
@@ -35,7 +36,7 @@ export type Call =
   | { readonly type: 'singles'; count: number }
   | { readonly type: 'collection'; readonly request: SentRequest; readonly wait?: SentWait }
   | { readonly type: 'endWait'; readonly question: number }
-  | { readonly type: 'commit'; readonly checks: readonly SentCheck[]; readonly timeMs: number }
+  | { readonly type: 'commit'; readonly checks: readonly SentCheck[]; readonly timeMs: number; readonly follows?: true }
   | { readonly type: 'drop'; readonly name: string }
   | { readonly type: 'writeIf'; readonly expected: SentExpected }
   | { readonly type: 'increment'; readonly by: number; readonly isMsgpack: boolean; readonly expiresAtMs: number }
@@ -155,6 +156,10 @@ export function receivedCheck(check: SentCheck, space: number): Check {
   if (check.length === 3) {
     const [, key, sequence] = check
     return { type: 'key', space, key: bytesOf(key), expected: sequence === null ? 'absent' : { sequence } }
+  }
+  if (check.length === 4) {
+    const [, key, value, expiresAt] = check
+    return { type: 'key', space, key: bytesOf(key), expected: { value: bytesOf(value), expiresAt } }
   }
   const [, start, end, sequence, entries, withHeads] = check
   return { type: 'range', space, start: boundOf(start), end: boundOf(end), sequence, entries, withHeads }

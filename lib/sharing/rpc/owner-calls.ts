@@ -1,6 +1,7 @@
 // OwnerCalls: runs a request of an attached thread through the owner's write path, which creates spaces and maintains
 // indexes as it does for the owner's own writes.
 
+import { assert } from '../../base/assert.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { CacheMiss, putFlags } from '../../base/source.ts'
@@ -58,6 +59,11 @@ interface Copied {
   readonly spaces: ReadonlySet<KnownSpace>
 }
 
+export type CommitCall = Extract<Call, { type: 'commit' }>
+
+/** Undefined after a conflict. */
+export type Committed = { readonly done: Promise<void> } | undefined
+
 type Put = Extract<LoggedOperation, { type: 'put' }> & { readonly value: Uint8Array }
 type Del = Extract<LoggedOperation, { type: 'del' }>
 
@@ -85,7 +91,7 @@ export class OwnerCalls {
     this.#context.checkWritable()
     if (call.type === 'write')
       return call.reportsExistence ? this.#delMany(request, copied) : this.#write(request, copied)
-    if (call.type === 'commit') return this.#commit(request, call, copied)
+    assert(call.type !== 'commit', 'a commit is run by `commit`')
     if (call.type === 'collection') {
       const { space, ...bytes } = operands ?? operandsAtOnce(request.payload)
       const { collections } = this.#context
@@ -215,22 +221,17 @@ export class OwnerCalls {
       if (operation.type === 'del') yield { space: this.#spaceOf(operation.space, request), key: operation.key }
   }
 
-  // Resolves to false after a conflict.
-  async #commit(
-    request: ReceivedRequest,
-    call: Extract<Call, { type: 'commit' }>,
-    copied: Copied | undefined
-  ): Promise<boolean> {
+  /** Resolves when the checks are made. May throw instead of rejecting. */
+  commit(request: ReceivedRequest, call: CommitCall, copied: Copied | undefined): Promise<Committed> {
     const { decisions, time } = this.#context
-    const written = await decisions.run(undefined, (tier): CacheMiss | { readonly done: Promise<void> } | undefined => {
+    this.#context.checkWritable()
+    return decisions.run(undefined, (tier): CacheMiss | Committed => {
       const checks = call.checks.map((check) => receivedCheck(check, this.#idOf(check[0], request)))
       // An entry that had expired for the sender is no conflict, even if the clock of the owner is behind.
       const failed = time.preview(call.timeMs, () => decisions.firstFailed(checks, tier))
       if (failed instanceof CacheMiss) return failed
       return failed === undefined ? { done: this.#write(request, copied) } : undefined
     })
-    await written?.done
-    return written !== undefined
   }
 
   // A check may also concern the space of an index, or the system space.

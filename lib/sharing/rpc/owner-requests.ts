@@ -4,6 +4,7 @@ import { noBytes } from '../../base/empty.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
 import type { History } from '../../changes/history.ts'
 import { type Operands, operandsInSlices } from './collection-messages.ts'
+import { CommitOrder } from './commit-order.ts'
 import {
   type Answer,
   type CacheCall,
@@ -48,6 +49,7 @@ export class OwnerRequests<Sender> {
   readonly #senders: Senders<Sender>
   readonly #calls: OwnerCalls
   readonly #source: OwnerSource<Sender>
+  readonly #commits: CommitOrder<Sender>
   readonly #attached = new Set<Sender>()
   readonly #replying = new Set<Promise<void>>()
   /** The waits of each sender, by their questions. */
@@ -60,6 +62,7 @@ export class OwnerRequests<Sender> {
     this.#context = context
     this.#senders = senders
     this.#calls = new OwnerCalls(context)
+    this.#commits = new CommitOrder(context.turn)
     this.#source = new OwnerSource(context.history)
   }
 
@@ -90,6 +93,7 @@ export class OwnerRequests<Sender> {
   forget(from: Sender): void {
     this.#attached.delete(from)
     this.#source.forget(from)
+    void this.#starting.then(() => this.#commits.forget(from))
     for (const wait of this.#waits.get(from)?.values() ?? []) wait.abort()
     this.#waits.delete(from)
   }
@@ -135,10 +139,11 @@ export class OwnerRequests<Sender> {
         const copied = long === 'write' || long === 'commit' ? await this.#calls.copy(request) : undefined
         const operands = long === 'collection' ? await operandsInSlices(request.payload, this.#context.turn) : undefined
         const wait = call.type === 'collection' ? call.wait : undefined
-        const leaseEnded = call.type === 'commit' ? this.#senders.beforeCommit?.(from, request) : undefined
-        const run = (): Promise<unknown> =>
-          wait === undefined ? this.#calls.run(request, copied, operands) : this.#wait(from, wait, request, operands)
-        results.add(leaseEnded?.then(run) ?? run())
+        if (call.type === 'commit') {
+          const leaseEnded = this.#senders.beforeCommit?.(from, request)
+          results.add(this.#commits.run(from, call, leaseEnded, () => this.#calls.commit(request, call, copied)))
+        } else if (wait === undefined) results.add(this.#calls.run(request, copied, operands))
+        else results.add(this.#wait(from, wait, request, operands))
       } catch (error) {
         results.add(Promise.reject(error))
       }

@@ -16,9 +16,10 @@ import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spac
 import { TransactionAttempt } from '../../engine/write/transactions/attempt.ts'
 import { ReadSet } from '../../engine/write/transactions/read-set.ts'
 import { addItem, addKeys, receivedAnswer, sentAnswer, sentRequest } from './collection-messages.ts'
+import { type OptimisticWrites, untilCommitted } from './decision-rounds.ts'
 import type { Link } from './link.ts'
 import type { SentWait } from './messages.ts'
-import { commitRemotely, type OptimisticWrites, untilCommitted } from './remote-decisions.ts'
+import { commitRemotely } from './remote-decisions.ts'
 import type { RemoteSpaces } from './remote-writes.ts'
 
 /** For how long after its `waitMs` a read still waits for the answer of the owner. */
