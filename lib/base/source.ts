@@ -140,7 +140,7 @@ export interface Source {
   /** The number of keys, with those of collections. It may read far fewer of them than pages would. REQUIRES: a snapshot. */
   count?(space: number, range: Range): Promise<number>
   /** `count` at once, which stops above `keysMax`. Undefined if only pages can tell, as when it needs the disk. */
-  countUpTo?(space: number, range: Range, keysMax: number): number | undefined
+  countUpTo?(space: number, range: Range, keysMax: number, withCollections?: boolean): number | undefined
   /** `count` at once, from what earlier counts have found. Undefined if the range is new to them, or has changed. */
   recallCount?(space: number, range: Range): number | undefined
   /**

@@ -1,5 +1,6 @@
 // Client: the API of varve/client, with the calls of a database over the network.
 
+import { AsyncResource } from 'node:async_hooks'
 import {
   boundsIn,
   checkArguments,
@@ -54,7 +55,7 @@ import { type CallEncodings, type Encodings, encodingsOf, type KeyIn, ofClient, 
 import { ChangeFeed, type ChangesOptions } from './changes.ts'
 import { type ClearOptions, clear } from './clear.ts'
 import { ClientBackend, coderOf } from './collections.ts'
-import { type DecideOptions, type Deciding, decide, type Made } from './decide.ts'
+import { type DecideOptions, type Deciding, decide } from './decide.ts'
 import {
   decodeKey,
   decodeValueAt,
@@ -81,13 +82,13 @@ import {
   expiryOf,
   type Operation,
   wordsOf,
-  wordsOfBatch,
-  wordsOfPut
+  wordsOfBatch
 } from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
-import { entriesIn, type PageEntry, rangeIterator } from './pages.ts'
+import { entriesIn, type PagedRange, type PageEntry, RangeCounts, rangeIterator } from './pages.ts'
 import { type RangeIterator, type RangeOptions, rangeOf } from './ranges.ts'
 import { Router } from './router.ts'
+import { type Update, UpdateRounds } from './update-round.ts'
 import { Updates } from './updates.ts'
 
 /** An entry with its metadata. */
@@ -173,7 +174,8 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     (...request) => this.#router.wait(...request),
     () => this.#settings.environment.monotonicMs()
   )
-  readonly #updates: Updates
+  readonly #updates: Updates<Update>
+  readonly #counts = new RangeCounts((...request) => this.send(...request))
   #knownCatalog: Catalog | undefined
   /** Is called by `close`. @internal */
   onClose: (() => void) | undefined
@@ -181,7 +183,8 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   private constructor(settings: Settings, router: Router) {
     this.#settings = settings
     this.#router = router
-    this.#updates = new Updates(settings.environment)
+    const rounds = new UpdateRounds({ send: router.ofUpdate, monotonicMs: settings.environment.monotonicMs })
+    this.#updates = new Updates(settings.environment, (...call) => rounds.run(...call))
     this.#deciding = {
       send: router.toLeader,
       monotonicMs: settings.environment.monotonicMs,
@@ -436,7 +439,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /**
    * Stores what a function returns for the value of a key, and resolves to it. The entry keeps its expiry, unless the options
-   * give one. The function gets undefined for a missing key. It must be synchronous, and is called again if another write has
+   * give one. The function gets undefined for a missing key. It must be synchronous, and may run again, as when another write has
    * changed the key in the meantime. The updates of one key run in the order of their calls, but other calls do not wait for them.
    *
    * @example
@@ -470,25 +473,23 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     const keyed = Buffer.from(this.#writtenKey(key, options))
     const given = expiryOf(options)
     const keepsExpiry = options.ttl === undefined && options.expiresAt === undefined
-    const make = ({ entries: [entry] }: Entries): Made<unknown> => {
-      const result = runUpdater(
-        this.#collections,
-        keyed,
-        change,
-        this.#value<never>(keyed, entry?.value, options),
-        invalid
-      )
-      if (result === undefined) return { words: [], result }
-      const expiry =
-        keepsExpiry && entry?.expiresAt !== undefined ? ({ word: 'PXAT', ms: entry.expiresAt } as const) : given
-      return { words: wordsOfPut(keyed, this.#bytes(result, options), expiry), result }
+    const changeStored: Update['change'] = (stored) => {
+      const result = runUpdater(this.#collections, keyed, change, this.#value<never>(keyed, stored, options), invalid)
+      return result === undefined ? { result } : { result, bytes: this.#bytes(result, options) }
     }
     const { timeoutMs = this.#settings.timeoutMs, signal } = options
     if (!(timeoutMs > 0)) throw invalid(`timeoutMs must be a number of milliseconds above 0, not ${String(timeoutMs)}.`)
     if (this.#router.isClosed) throw new ClientError('CLOSED', 'The client is closed.')
-    const updated = this.#updates.run(keyed.toString('latin1'), { timeoutMs, signal }, (leftMs) =>
-      decide({ ...this.#deciding, send: this.#router.ofUpdate, timeoutMs: leftMs }, [keyed], make, options)
-    )
+    const scope = new AsyncResource('varve.update')
+    const work: Update = {
+      key: keyed,
+      change: changeStored,
+      scope,
+      expiry: keepsExpiry ? 'kept' : given,
+      options,
+      isAlone: false
+    }
+    const updated = this.#updates.run(keyed.toString('latin1'), { timeoutMs, signal }, work)
     return this.#onStrings([keyed], updated)
   }
 
@@ -609,9 +610,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
       return countMatches(this.#catalog, query)
     }
     checkArguments(ofClient.count, options, ...further)
-    let count = 0
-    for await (const _ of this.#range(options, false)) count++
-    return count
+    return this.#counts.of(...this.#pagesOf(options, false))
   }
 
   /** Returns an index that the server has. Its reads reject if there is none. */
@@ -944,17 +943,16 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   }
 
   #range(options: KeysOptions<unknown> & CallEncodings, values: boolean): AsyncGenerator<PageEntry, void, undefined> {
+    return entriesIn(this.send, ...this.#pagesOf(options, values))
+  }
+
+  #pagesOf(options: KeysOptions<unknown> & CallEncodings, values: boolean): PagedRange {
     const { reverse = false, limit = -1, collections = false, timeoutMs, signal } = options
     if (collections && values)
       throw invalid('A collection has no value, so only keys() and count() take the option collections.')
     const call = { ...(timeoutMs === undefined ? {} : { timeoutMs }), ...(signal === undefined ? {} : { signal }) }
     const range = rangeOf(options, this.#encodings(options).keyEncoding)
-    return entriesIn(this.send, range, limit < 0 ? Number.MAX_SAFE_INTEGER : limit, {
-      ...call,
-      reverse,
-      values,
-      collections
-    })
+    return [range, limit < 0 ? Number.MAX_SAFE_INTEGER : limit, { ...call, reverse, values, collections }]
   }
 
   #encodings(options: CallEncodings | undefined): Encodings {

@@ -2,6 +2,7 @@
 // snapshot: concurrent writes may or may not be included, but no key appears twice.
 
 import { keyAfter, noBytes, toArray } from '../../lib/internal/base.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import type { Range } from '../core/store/store.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
@@ -30,34 +31,81 @@ export interface Page {
   readonly rest: Range | undefined
 }
 
-export async function pageOf(send: Send, range: Range, pages: Pages): Promise<Page> {
+export type PagedRange = [range: Range | undefined, limit: number, pages: Omit<Pages, 'count'>]
+
+function requestPage(send: Send, range: Range, pages: Pages, isTally = false): Promise<ReplyValue> {
   const { reverse, values, collections, count, bytes, ...options } = pages
   const words: RequestArgument[] = ['PAGE', ...boundsOf(range)]
   if (reverse) words.push('REV')
   if (!values) words.push('KEYS')
+  if (isTally) words.push('TALLY')
   if (collections === true) words.push('COLLECTIONS')
   words.push('COUNT', count)
   if (bytes !== undefined) words.push('BYTES', bytes)
-  const [more, ...items] = listOf(await send(words, true, options))
+  return send(words, true, options)
+}
+
+const keyOf = (item: ReplyValue | undefined): Buffer | undefined => bytesOrNone(Array.isArray(item) ? item[0] : item)
+
+function restOf(
+  range: Range,
+  { reverse }: Pages,
+  more: ReplyValue | undefined,
+  last: Buffer | undefined
+): Range | undefined {
+  if (numberOf(more) === 0 || last === undefined) return undefined
+  return reverse ? { ...range, lt: last } : { ...range, gte: keyAfter(last) }
+}
+
+export async function pageOf(send: Send, range: Range, pages: Pages): Promise<Page> {
+  const { values } = pages
+  const [more, ...items] = listOf(await requestPage(send, range, pages))
   const entries: PageEntry[] = []
   for (let i = 0; i < items.length; i += values ? 2 : 1) {
-    const item = items[i]
-    const key = bytesOrNone(Array.isArray(item) ? item[0] : item)
+    const key = keyOf(items[i])
     const value = values ? bytesOrNone(items[i + 1]) : noBytes
     if (key === undefined || value === undefined) throw new ClientError('PROTOCOL', 'The server sent half an entry.')
     entries.push([key, value])
   }
-  const last = entries.at(-1)?.[0]
-  if (numberOf(more) === 0 || last === undefined) return { entries, rest: undefined }
-  return { entries, rest: reverse ? { ...range, lt: last } : { ...range, gte: keyAfter(last) } }
+  return { entries, rest: restOf(range, pages, more, entries.at(-1)?.[0]) }
+}
+
+/** Counts the keys of ranges. Shards, and servers of 0.8.0, send the keys of each page in place of their number. */
+export class RangeCounts {
+  readonly #send: Send
+  #knowsTally = true
+
+  constructor(send: Send) {
+    this.#send = send
+  }
+
+  /** REQUIRES: the pages have no values. */
+  async of(...[range, limit, given]: PagedRange): Promise<number> {
+    let total = 0
+    for (let rest = range; rest !== undefined && total < limit;) {
+      const pages = { count: Math.min(limit - total, pageEntriesMax), ...given }
+      const [more, ...items] = listOf(await this.#ask(rest, pages))
+      const [tally] = items
+      total += typeof tally === 'number' ? tally : items.length
+      rest = restOf(rest, pages, more, numberOf(more) === 0 || items.length === 0 ? undefined : keyOf(items.at(-1)))
+    }
+    return total
+  }
+
+  #ask(range: Range, pages: Pages): Promise<ReplyValue> {
+    if (!this.#knowsTally) return requestPage(this.#send, range, pages)
+    return requestPage(this.#send, range, pages, true).catch((error: ClientError) => {
+      if (error.reply !== 'ERR' || !error.message.includes('syntax error')) throw error
+      this.#knowsTally = false
+      return requestPage(this.#send, range, pages)
+    })
+  }
 }
 
 /** Yields at most `limit` entries of a range. */
 export async function* entriesIn(
   send: Send,
-  range: Range | undefined,
-  limit: number,
-  pages: Omit<Pages, 'count'>
+  ...[range, limit, pages]: PagedRange
 ): AsyncGenerator<PageEntry, void, undefined> {
   let left = limit
   const ask = (rest: Range | undefined): Promise<Page> | undefined =>

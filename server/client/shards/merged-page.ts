@@ -22,7 +22,9 @@ const countIn = (args: Arguments): number => limitIn(args, 'COUNT', 1_000)
 export function shareOf(args: Arguments, shardCount: number): Arguments {
   const share = (all: number, min: number): number => Math.max(Math.ceil(all / shardCount), Math.min(all, min))
   const bytes = share(limitIn(args, 'BYTES', 2 ** 20), 2 ** 14)
-  return [...args, 'COUNT', share(countIn(args), 32), 'BYTES', bytes, 'WITHSLOTS']
+  // Only the keys tell how far the pages of all shards reach.
+  const words = args.filter((word, at) => at < firstOption || word !== 'TALLY')
+  return [...words, 'COUNT', share(countIn(args), 32), 'BYTES', bytes, 'WITHSLOTS']
 }
 
 /** Returns undefined if the shards have to be asked again. */

@@ -119,6 +119,15 @@ export class PinnedDatabase implements Pinned {
     })
   }
 
+  /** The number of keys in the range; undefined if it reaches `bound`, or if only `page` can tell. */
+  countBelow(range: PageRange, bound: number): Promise<number | undefined> {
+    return this.#read(async (source) => {
+      const withCollections = range.collections === true
+      const count = await fetched(source, () => source.countUpTo?.(this.#database, range, bound - 1, withCollections))
+      return count !== undefined && count < bound ? count : undefined
+    })
+  }
+
   getEntries(keys: readonly Key[]): Promise<readonly (Entry | undefined)[]> {
     return this.#read((source) => entriesIn(source, keys, this.#database))
   }

@@ -228,11 +228,11 @@ export class StoredSource implements Source {
     return request === undefined ? 0 : (await this.#context.keyCounts.count(request)).keys
   }
 
-  countUpTo(space: number, range: Range, keysMax: number): number | undefined {
+  countUpTo(space: number, range: Range, keysMax: number, withCollections = true): number | undefined {
     const id = this.#idOf(space)
     if (id === undefined || isEmpty(range)) return 0
     const { gte: start = null, lt: end = null } = range
-    const asked = { space: id, start, end, nowMs: this.nowMs, entriesMax: keysMax, withHeads: true }
+    const asked = { space: id, start, end, nowMs: this.nowMs, entriesMax: keysMax, withHeads: withCollections }
     const counted = countIn(this.#options.snapshot?.engine ?? this.#context.engine, asked, this.#tier, this.#sequence)
     return counted === diskNeeded ? undefined : counted.entries
   }

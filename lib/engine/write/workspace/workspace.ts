@@ -266,8 +266,10 @@ export class Workspace implements Source {
     return view
   }
 
-  countUpTo(space: number, range: Range, keysMax: number): number | undefined {
-    return this.writes.length === 0 ? this.#source.countUpTo?.(this.#inSource(space), range, keysMax) : undefined
+  countUpTo(space: number, range: Range, keysMax: number, withCollections?: boolean): number | undefined {
+    return this.writes.length === 0
+      ? this.#source.countUpTo?.(this.#inSource(space), range, keysMax, withCollections)
+      : undefined
   }
 
   recallCount(space: number, range: Range): number | undefined {

@@ -109,9 +109,9 @@ export class TimedSource implements Snapshot {
     return (this.#source as Required<Source>).count(space, range)
   }
 
-  countUpTo(space: number, range: Range, keysMax: number): number | undefined {
+  countUpTo(space: number, range: Range, keysMax: number, withCollections?: boolean): number | undefined {
     if (this.#due.mayBeDue()) this.#due.onDue()
-    return this.#source.countUpTo?.(space, range, keysMax)
+    return this.#source.countUpTo?.(space, range, keysMax, withCollections)
   }
 
   recallCount(space: number, range: Range): number | undefined {

@@ -1,8 +1,9 @@
-// PAGE from to [REV] [KEYS | TIMES | RDB] [COLLECTIONS] [PIN | PINNED] [COUNT n] [BYTES n]: one page of the entries from `from`
+// PAGE from to [REV] [KEYS [TALLY] | TIMES | RDB] [COLLECTIONS] [PIN | PINNED] [COUNT n] [BYTES n]: one page of the entries from `from`
 // (inclusive) to `to` (exclusive). An empty `to` is the end of all keys, and REV starts there.
 //
 // The reply begins with 1 if there may be more entries, else 0. Then come keys and values; with KEYS only the keys;
 // with TIMES each key has its value and its expiry time in milliseconds since 1970 (-1: it does not expire).
+// TALLY replaces the keys by their number and the last of them, which is nil unless there may be more.
 //
 // Only with COLLECTIONS it includes hashes, lists, sets, sorted sets and streams. In the place of its key, a collection has
 // the list key, type, size, and its value is nil. With TIMES, the value of a packed one is the list of its elements, and the
@@ -79,6 +80,7 @@ interface Options extends PageLimits {
   readonly withSlots: boolean
   readonly fieldTimes: boolean
   readonly isFormat: boolean
+  readonly isTally: boolean
   /** Whether the page takes a snapshot for the connection, reads that of the connection, or has its own. */
   readonly snapshot: 'taken' | 'kept' | 'own'
 }
@@ -94,7 +96,7 @@ export const page: Command = {
   group: 'varve',
   summary: 'Some entries of a range, in order, and whether there may be more.',
   usage:
-    'from to [REV] [KEYS | TIMES | RDB] [COLLECTIONS] [PIN | PINNED] [COUNT entries] [BYTES bytes] [WITHSLOTS] [FIELDTIMES] [FORMAT]',
+    'from to [REV] [KEYS [TALLY] | TIMES | RDB] [COLLECTIONS] [PIN | PINNED] [COUNT entries] [BYTES bytes] [WITHSLOTS] [FIELDTIMES] [FORMAT]',
   serve: (caller, args) => {
     const options = optionsOf(args)
     if ('kind' in options) return options
@@ -103,12 +105,15 @@ export const page: Command = {
     const range = { ...rangeOf(argument(args, 0), argument(args, 1)), reverse, values, collections }
     const database = options.isEncoded ? caller.database : undefined
     const read = async (pinned: PinnedDatabase): Promise<Reply> => {
-      const entries = await pinned.page(range, options, database)
+      const counted = options.isTally ? await pinned.countBelow(range, options.entriesMax) : undefined
+      const entries = counted === undefined ? await pinned.page(range, options, database) : []
       const ownership = await pinned.ownership()
       // An export has to be possible while the target of a fenced move is down.
       if (snapshot === 'own' || ownership?.isFenced !== true) checkAllSlots(ownership)
       if (snapshot !== 'kept' && !options.withSlots && lacksSlots(ownership)) return onlyWith('WITHSLOTS')
-      const items = await pinned.run((store) => pageItems(store, entries, options), database)
+      const items = options.isTally
+        ? tallyItems(entries, counted, options)
+        : await pinned.run((store) => pageItems(store, entries, options), database)
       if (items === undefined) return needsFieldTimes
       return arrayReply(options.withSlots ? [...items, slotsReply(ownership)] : items)
     }
@@ -224,6 +229,16 @@ async function withSnapshot(
   return reply ?? errorReply('this connection has no snapshot: begin again with PIN')
 }
 
+const isFull = (entries: readonly Pair[], bytes: number, limits: PageLimits): boolean =>
+  entries.length >= limits.entriesMax || (entries.length > 0 && bytes >= limits.bytesMax)
+
+/** `counted`: the number of keys in the whole range, if that is known without reading them. */
+function tallyItems(entries: readonly Pair[], counted: number | undefined, limits: PageLimits): Reply[] {
+  const bytes = entries.reduce((sum, [key, value]) => sum + key.length + value.length, 0)
+  const last = isFull(entries, bytes, limits) ? entries.at(-1)?.[0] : undefined
+  return [integerReply(last === undefined ? 0 : 1), integerReply(counted ?? entries.length), valueOrMissing(last)]
+}
+
 /** Undefined if the client would lose the expiry of a field. */
 function* pageItems(store: SnapshotStore, entries: readonly Pair[], options: Options): Steps<Reply[] | undefined> {
   const { values, times, isEncoded, ...limits } = options
@@ -261,8 +276,7 @@ function* pageItems(store: SnapshotStore, entries: readonly Pair[], options: Opt
     if (entry !== undefined) store.spend(1)
     if (store.isSliceOver) yield
   }
-  const isFull = entries.length >= limits.entriesMax || (entries.length > 0 && bytes >= limits.bytesMax)
-  return [integerReply(isFull ? 1 : 0), ...items]
+  return [integerReply(isFull(entries, bytes, limits) ? 1 : 0), ...items]
 }
 
 function optionsOf(args: Arguments): Options | Reply {
@@ -274,12 +288,14 @@ function optionsOf(args: Arguments): Options | Reply {
   let withSlots = false
   let fieldTimes = false
   let isFormat = false
+  let isTally = false
   let snapshot: Options['snapshot'] = 'own'
   const limits = { entriesMax, bytesMax }
   for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd;) {
     const option = reader.option()
     if (option === 'REV') reverse = true
     else if (option === 'KEYS' && !times) values = false
+    else if (option === 'TALLY' && !values) isTally = true
     else if (option === 'TIMES' && values) times = true
     else if (option === 'RDB' && values) isEncoded = times = true
     else if (option === 'COLLECTIONS') collections = true
@@ -295,5 +311,17 @@ function optionsOf(args: Arguments): Options | Reply {
       limits[limit] = number < limits[limit] ? Number(number) : limits[limit]
     } else return syntaxError
   }
-  return { reverse, values, times, collections, isEncoded, withSlots, fieldTimes, isFormat, snapshot, ...limits }
+  return {
+    reverse,
+    values,
+    times,
+    collections,
+    isEncoded,
+    withSlots,
+    fieldTimes,
+    isFormat,
+    isTally,
+    snapshot,
+    ...limits
+  }
 }

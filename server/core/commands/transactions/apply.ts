@@ -2,7 +2,7 @@
 // such command.
 //
 //   APPLY [SYNC] [EPOCH epoch] [WITHSLOTS]
-//                { IF key sequence | IFVALUE key value | IFEXISTS key }
+//                { IF key sequence | IFVALUE key value | IFEXISTS key } [EACH]
 //                { PUT key value | PUTPX key value ms | PUTPXAT key value time | DEL key | DELRANGE from to |
 //                  TOUCHPX key ms | TOUCHPXAT key time | PERSIST key }
 //   APPLY [SYNC] { check } ( INCRBYPX key n ms | INCRBYPXAT key n time )
@@ -16,6 +16,7 @@
 // 5. Each shard has its own sequences, so there a sequence above 0 needs the EPOCH that ENTRIES has returned with it.
 // 6. A shard that lacks some slots takes DELRANGE only with WITHSLOTS. The reply is then the slots that it owns.
 // 7. INCRBYPX and INCRBYPXAT reply like INCRBY, and set the expiry only if they create the key.
+// 8. Indexes check the state after all writes, and with EACH after each of them.
 
 import { keyExpiryOf } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
@@ -55,6 +56,7 @@ interface Parsed {
   readonly sync: boolean
   readonly epoch: number | undefined
   readonly withSlots: boolean
+  readonly checksEach: boolean
   readonly checks: readonly Check[]
   readonly operations: readonly ApplyOperation[]
 }
@@ -75,13 +77,16 @@ const argumentsOf: Readonly<Record<string, number>> = {
   INCRBYPX: 3,
   INCRBYPXAT: 3,
   EPOCH: 1,
-  WITHSLOTS: 0
+  WITHSLOTS: 0,
+  EACH: 0
 }
 
 const noEpoch = errorReply(
   'In a sharded cluster, a condition needs the sequence and the epoch of the entry: { sequence, epoch } in varve/client, EPOCH in APPLY.',
   'NOEPOCH'
 )
+
+const noEach = errorReply('EACH cannot check an index by function. Send each write in a request of its own.')
 
 export const apply: Command = {
   name: 'APPLY',
@@ -125,7 +130,7 @@ export const apply: Command = {
   group: 'varve',
   summary: 'Checks entries and writes, all at once or not at all.',
   usage:
-    '[SYNC] [EPOCH epoch] [WITHSLOTS] [IF key sequence | IFVALUE key value | IFEXISTS key ...] ' +
+    '[SYNC] [EPOCH epoch] [WITHSLOTS] [IF key sequence | IFVALUE key value | IFEXISTS key ...] [EACH] ' +
     '[PUT key value | PUTPX key value milliseconds | PUTPXAT key value time | DEL key | DELRANGE from to | ' +
     'TOUCHPX key milliseconds | TOUCHPXAT key time | ' +
     'INCRBYPX key increment milliseconds | INCRBYPXAT key increment time | PERSIST key ...]',
@@ -139,6 +144,8 @@ export const apply: Command = {
     const { ownership } = db
     const refusal = ownership === undefined && parsed.epoch === undefined ? undefined : shardRefusal(parsed, db)
     if (refusal !== undefined) return refusal
+    const checksEach = parsed.checksEach && db.caller.server.store.indexes.mayExist
+    if (checksEach && db.indexes.byFunction().length > 0) return noEach
     if (!parsed.checks.every((check) => holds(check, db))) return missing
     // A refusal has to precede the first write.
     const operations = parsed.operations.map((operation) => withStoredTime(operation, db))
@@ -146,6 +153,7 @@ export const apply: Command = {
       if (db.isSliceOver) yield
       if (operation.type === 'increment') return increment(operation, db)
       perform(operation, db)
+      if (checksEach) yield* db.indexes.open()
     }
     return parsed.withSlots ? slotsReply(ownership) : ok
   }
@@ -198,6 +206,7 @@ function perform(operation: Exclude<ApplyOperation, Increment>, db: Keyspace): v
 function parse(args: Arguments): Parsed | Reply {
   let sync = false
   let withSlots = false
+  let checksEach = false
   let epoch: number | undefined
   const checks: Check[] = []
   const operations: ApplyOperation[] = []
@@ -209,6 +218,7 @@ function parse(args: Arguments): Parsed | Reply {
     const operands = reader.list(count)
     if (word === 'SYNC') sync = true
     else if (word === 'WITHSLOTS') withSlots = true
+    else if (word === 'EACH') checksEach = true
     else if (word === 'EPOCH') {
       epoch = numberOf(argument(operands, 0), 0)
       if (epoch === undefined) return errorReply('an epoch is a whole number')
@@ -225,7 +235,7 @@ function parse(args: Arguments): Parsed | Reply {
   }
   if (operations.length > 1 && operations.some(({ type }) => type === 'increment'))
     return errorReply('an increment must be the only write of APPLY')
-  return { sync, epoch, withSlots, checks, operations }
+  return { sync, epoch, withSlots, checksEach, checks, operations }
 }
 
 function checkOf(word: string, operands: Arguments): Check | Reply {
