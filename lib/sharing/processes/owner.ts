@@ -115,7 +115,7 @@ export class Owner {
         (tree.frozen[0]?.upTo ?? tree.version.flushed).index
       )
     publish()
-    log.publish = tree.onView = () => {
+    tree.onView = () => {
       try {
         publish()
       } catch (error) {
@@ -124,6 +124,16 @@ export class Owner {
       if (this.#resting.size === 0) return
       for (const peer of this.#resting) send(peer, { notice: 'moved' })
       this.#resting.clear()
+    }
+    // The records of one message share a write of POSITION. Its microtask precedes those of their answers.
+    let isPlanned = false
+    const publishPlanned = (): void => {
+      isPlanned = false
+      tree.onView?.()
+    }
+    log.publish = () => {
+      if (!isPlanned) void Promise.resolve().then(publishPlanned)
+      isPlanned = true
     }
     this.#listener = await listen(directory, (channel) => this.admit(channel, false))
     this.#alarm.set(checkMs.polled)
