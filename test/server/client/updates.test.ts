@@ -75,7 +75,7 @@ test('an index by function checks each value, too', async () => {
   await db.index('name', (one) => (one as Named).name, { unique: true }).ready
   await db.put('other', { name: 'ab' })
   await using server = await serve({ db, port: 0 })
-  await using client = await Client.connect<string, Named>({ port: server.port, valueEncoding: 'json' })
+  await using client = await Client.connect<string, Named>({ port: server.port as number, valueEncoding: 'json' })
   const append = (text: string) => client.update('k', (one) => ({ name: (one?.name ?? '') + text })).catch(codeOf)
   expect(await Promise.all([...'abc'].map(append))).toEqual([{ name: 'a' }, 'DUPLICATE_KEY', { name: 'ac' }])
 })
@@ -97,7 +97,7 @@ test('the updates of several clients are all counted, each in its order', async 
   const older = (person?: { born?: number }) => ({ born: (person?.born ?? 0) + 1 })
   const counts = await Promise.all(
     clients.map((client) =>
-      Promise.all(Array.from({ length: 300 }, async () => (await client.update('n', older)).born))
+      Promise.all(Array.from({ length: 300 }, async () => (await client.update('n', older)).born as number))
     )
   )
   for (const own of counts) expect(own).toEqual(own.toSorted((a, b) => a - b))

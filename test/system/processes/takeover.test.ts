@@ -122,9 +122,10 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has no SIGSTOP'))
     let runs = 0
     const decide = (key: string) =>
       failureOf(() => db.decide([key], () => ({ result: runs++, operations: [{ type: 'put', key, value: '' }] })))
-    const failures = await Promise.all(Array.from({ length: 50 }, (_, i) => decide(`key${i}`)))
+    // Up to 128 calls share a trip to the owner.
+    const failures = await Promise.all(Array.from({ length: 50 * 128 }, (_, i) => decide(`key${i}`)))
     owner.child.kill('SIGCONT')
-    expect([failures.at(-1)?.code, runs < 10]).toEqual(['VARVE_OWNER_TIMEOUT', true])
+    expect([failures.at(-1)?.code, runs < 10 * 128]).toEqual(['VARVE_OWNER_TIMEOUT', true])
   })
 
   test('holds up neither the writes nor the closing of the owner, and catches up', async () => {
