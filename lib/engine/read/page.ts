@@ -40,6 +40,8 @@ export interface Decoded {
 
 export function decodePage(page: Page, encodings: PageEncodings, shape: Shape): Decoded {
   const { count, nextSlabs, own, sizes, valuesAreAscii } = page
+  // An empty page needs no slab for its keys, so the scans of `open` create none.
+  if (count === 0) return { items: [], failure: undefined }
   const { key: keyEncoding, value: valueEncoding } = encodings
   const keys = keyEncoding === undefined ? page.keys : keysOf(page, keyEncoding)
   const items: unknown[] = new Array(count)

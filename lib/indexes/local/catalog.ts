@@ -1,7 +1,7 @@
 // Reads the catalog (model/records.ts) of an open database. Each `open` does so, and should not load the code of sources.
 
 import { VarveError } from '../../base/errors.ts'
-import { bytesOf, textOf } from '../../base/key-text.ts'
+import { textOf } from '../../base/key-text.ts'
 import { valueEncodingOf } from '../../bytes/encodings.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import {
@@ -16,9 +16,9 @@ import {
 import { everything, prefixed } from '../model/spans.ts'
 import type { IndexStore, Pair } from './store.ts'
 
-const recordScan = { space: systemSpace, span: prefixed(recordPrefix, everything) }
+const recordScan = { space: systemSpace, span: prefixed(recordPrefix, everything), isUtf8: true }
 const json = valueEncodingOf('json')
-const recordIn = ([key, value]: Pair): IndexRecord => recordOf(key, bytesOf(value))
+const recordIn = ([key, value]: Pair): IndexRecord => recordOf(key, Buffer.from(value))
 
 /** Returns the sequence of the write that has set a mark; undefined if it is not set. */
 export const markedAt = (store: IndexStore, id: number, mark: Mark): number | undefined =>

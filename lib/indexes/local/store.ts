@@ -9,7 +9,7 @@ import { bytesOf, isAscii, textOf } from '../../base/key-text.ts'
 import type { Range } from '../../base/source.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { Encoding } from '../../bytes/codec.ts'
-import { keyEncodingOf, valueEncodingOf } from '../../bytes/encodings.ts'
+import { keyEncodingOf, lenientUtf8, valueEncodingOf } from '../../bytes/encodings.ts'
 import type { CrashGuard } from '../../disk/crash-guard.ts'
 import { callNative } from '../../disk/fs.ts'
 import type { LoadContext } from '../../engine/load/table-load.ts'
@@ -63,6 +63,8 @@ export interface Scan {
   readonly values?: boolean
   /** Whether the heads of collections are included. REQUIRES: `values` is false. */
   readonly collections?: boolean
+  /** Whether keys, bounds and values are UTF-8 instead of latin1. Such a scan needs no slab (engine/read/slabs.ts). */
+  readonly isUtf8?: boolean
   /** The snapshot to read. Default: the latest state. */
   readonly snapshot?: Snapshot
   /** The time by which entries count as expired. Default: the time of the snapshot, or the present. */
@@ -76,6 +78,7 @@ export const byIds = { system: systemSpace, entriesOf: (id: number): number => i
 
 const latin1 = { name: 'latin1', encode: bytesOf, decode: textOf }
 const encodings = { keyEncoding: keyEncodingOf(latin1), valueEncoding: valueEncodingOf(latin1) }
+const utf8Encodings = { keyEncoding: keyEncodingOf(lenientUtf8), valueEncoding: valueEncodingOf(lenientUtf8) }
 const firstPageEntries = 16
 const pageEntriesMax = 256
 
@@ -178,11 +181,11 @@ export class IndexStore {
   }
 
   #iterator(
-    { space, span, reverse = false, values = true, collections, snapshot, timeMs }: Scan,
+    { space, span, reverse = false, values = true, collections, isUtf8, snapshot, timeMs }: Scan,
     limit: number
   ): EntryIterator<Pair> {
     const { engine, slabs, time, turn } = this.context
-    const { keyEncoding, valueEncoding } = encodings
+    const { keyEncoding, valueEncoding } = isUtf8 === true ? utf8Encodings : encodings
     return new EntryIterator<Pair>(
       {
         engine: snapshot?.engine ?? engine,
