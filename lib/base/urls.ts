@@ -5,7 +5,10 @@ import { invalid } from './errors.ts'
 // A scheme has two letters or more, so "C:/data" is a path. One slash suffices, because `path.join` removes the second.
 const schemePattern = /^\s*(file(?=:)|[a-z][a-z\d+.:-]+(?=:[/\\]))/i
 
-export const isUrl = (text: string): boolean => schemePattern.test(text)
+// Most paths have no colon, and the pattern is slow to compile.
+const schemeOf = (text: string): string | undefined => (text.includes(':') ? schemePattern.exec(text)?.[1] : undefined)
+
+export const isUrl = (text: string): boolean => schemeOf(text) !== undefined
 
 const memoryFault =
   "':memory:' would be a directory, whose data stays on disk. For a database that close removes, call " +
@@ -14,7 +17,7 @@ const memoryFault =
 /** Why a text is no path; undefined if it is one. The message has only the scheme, because a URL may hold a password. */
 export function urlFault(text: string): string | undefined {
   if (text === ':memory:') return memoryFault
-  const scheme = schemePattern.exec(text)?.[1]
+  const scheme = schemeOf(text)
   if (scheme === undefined) return undefined
   const advice =
     scheme.toLowerCase() === 'file'

@@ -1,4 +1,5 @@
 // The names of the files in the directory of a database, and the kind of file that each name stands for.
+// The patterns of rare names come after a cheaper check, because each process would compile them.
 
 export { basename as nameOf, dirname as parentOf } from 'node:path'
 
@@ -23,13 +24,14 @@ export const keyNames: readonly string[] = [keyName, secondKeyName]
 /** Other processes reach the owner of a shared directory through it. It has no data, so its kind is 'foreign'. */
 export const socketName = 'SOCKET'
 /** Also true for the files that exist while the socket is created, or while a process connects. */
-export const isSocketName = (name: string): boolean => /^SOCKET(-[0-9a-f]{24,48}(\.seen)?)?$/.test(name)
+export const isSocketName = (name: string): boolean =>
+  name.startsWith(socketName) && /^SOCKET(-[0-9a-f]{24,48}(\.seen)?)?$/.test(name)
 /** The owner of a shared directory publishes the end of its log in it. It stays after `close`, and is 'foreign', too. */
 export const positionName = 'POSITION'
 /** The files of crash-guard.ts. They are 'foreign', too. */
 export const markName = '.attempt'
 export const stoppedName = (hash: number): string => `.stopped-${hash.toString(16).padStart(8, '0')}`
-export const isGuardName = (name: string): boolean => name === markName || /^\.stopped-[0-9a-f]{8}$/.test(name)
+export const isGuardName = (name: string): boolean => name === markName || (name.startsWith('.') && /^\.stopped-[0-9a-f]{8}$/.test(name))
 /** Describes the cluster that a member belongs to; the server writes it. */
 export const clusterFileName = 'cluster.json'
 /** Exists while the database is restored. */
@@ -65,7 +67,7 @@ const fixed: Readonly<Record<string, FileKind>> = {
 export function parseName(name: string): FileName {
   const kind = Object.hasOwn(fixed, name) ? fixed[name] : undefined
   if (kind !== undefined) return { kind, number: 0 }
-  if (/^(CURRENT|IDENTITY|KEY|RESTORE|LOAD-\d{6,15})\.tmp$/.test(name)) return { kind: 'temporary', number: 0 }
+  if (name.endsWith('.tmp') && /^(CURRENT|IDENTITY|KEY|RESTORE|LOAD-\d{6,15})\.tmp$/.test(name)) return { kind: 'temporary', number: 0 }
   const numbered = /^(?:(MANIFEST)-)?(\d{6,15})(?:\.(wal|sst))?$/.exec(name)
   if (numbered === null) return { kind: 'foreign', number: 0 }
   const number = Number(numbered[2])

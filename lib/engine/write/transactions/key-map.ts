@@ -9,9 +9,11 @@ const partitionCount = 64
 const hashes = 4096
 
 // Each partition gets about 1 % more hashes than the previous one, so that they do not all grow at the same time.
-const partitionOfHash = Uint8Array.from({ length: hashes }, (_, hash) =>
-  Math.floor(partitionCount * Math.log2(1 + hash / hashes))
-)
+// The loop is over the partitions, because one over the hashes would delay the start of each process.
+const partitionOfHash = new Uint8Array(hashes)
+const firstHashOf = (partition: number): number => Math.ceil(hashes * (2 ** (partition / partitionCount) - 1))
+for (let partition = 1; partition < partitionCount; partition++)
+  partitionOfHash.fill(partition, firstHashOf(partition), firstHashOf(partition + 1))
 
 /** The number of the partition for a key, from 0 to 63. The last partitions get twice as many keys as the first. */
 export function partitionOf(key: string): number {
