@@ -81,12 +81,17 @@ async function exportsOf(context, source) {
   return [...exports.filter((name) => name !== '*'), ...more.flat()]
 }
 
-/** A module that exports a function for each source, which returns the exports of that source. */
+/**
+ * A module that exports a function for each source, which returns the exports of that source. Most processes ask only
+ * for an entry point, so the other functions are created by `others`, which V8 does not compile before its first call.
+ */
 function listOf(exported) {
   const all = [...exported].map(([source, names], index) => ({ source, names, as: `m${index}` }))
   const membersOf = ({ names, as }) => names.map((name) => `${name}: ${as}.${name}`).join(', ')
+  const tableOf = (some = []) => `{\n${some.map((one) => `'${one.source}': () => ({ ${membersOf(one)} })`).join(',\n')}\n}`
+  const groups = Object.groupBy(all, ({ source }) => (entries.includes(source) ? 'entries' : 'others'))
   return `${all.map(({ source, as }) => `import * as ${as} from '${source}'`).join('\n')}
-export default {\n${all.map((one) => `'${one.source}': () => ({ ${membersOf(one)} })`).join(',\n')}\n}`
+export default { entries: ${tableOf(groups.entries)}, others: () => (${tableOf(groups.others)}) }`
 }
 
 function withLazyImports(code) {
@@ -170,7 +175,10 @@ export async function programFiles(source) {
 
 /** `hashes`: pairs of the name and the hash of each bundle. The paths are literal, so that tools find the files. */
 export function loaderText(hashes) {
-  const lines = hashes.map(([name, hash]) => `  '${name}': ['${hash}', () => require('./${name}.cjs')]`)
+  const members = hashes.map(([name, hash]) => `  '${name}': '${hash}'`)
+  const cases = hashes.map(([name]) => `    case '${name}': return require('./${name}.cjs')`)
   const template = readFileSync(inRoot('scripts', 'setup', 'loader.cjs'), 'utf8')
-  return template.replace('const files = {}', `const files = {\n${lines.join(',\n')}\n}`)
+  return template
+    .replace('const hashes = {}', `const hashes = {\n${members.join(',\n')}\n}`)
+    .replace('function requireBundle(_name) {}', `function requireBundle(name) {\n  switch (name) {\n${cases.join('\n')}\n  }\n}`)
 }

@@ -22,6 +22,9 @@ const shortSecondsMax = 3
 const wrapper = { start: '(function (exports, require, __filename) {', end: '\n})' }
 /** A bundle and its bytecode are read into the same memory, because each new page of it takes a page fault. */
 const memoryBytes = 1 << 20
+/** That memory, as a WeakRef. The next bundle is loaded in the same turn, and uses it too. */
+let lastMemory
+let isInMainContext
 
 /** False in other runtimes, after a bundler, in the sandbox of a test runner, and while coverage is recorded. */
 function isUsable() {
@@ -30,7 +33,9 @@ function isUsable() {
     return false
   // Node.js reads the source map only of a file that it has loaded itself.
   if (process.sourceMapsEnabled) return false
-  return module.filename?.endsWith('code-cache.cjs') && new Script('globalThis').runInThisContext() === globalThis
+  if (!module.filename?.endsWith('code-cache.cjs')) return false
+  isInMainContext ??= new Script('globalThis').runInThisContext() === globalThis
+  return isInMainContext
 }
 
 /** Returns the bytes of a file between two texts. They lie in `memory` if they fit. */
@@ -91,7 +96,8 @@ module.exports = function requireCached(name) {
   try {
     if (!isUsable()) return undefined
     const [filename, path] = ['cjs', 'bytecode'].map((extension) => join(module.path, `${name}.${extension}`))
-    const memory = Buffer.allocUnsafeSlow(memoryBytes)
+    const memory = lastMemory?.deref() ?? Buffer.allocUnsafeSlow(memoryBytes)
+    lastMemory = new WeakRef(memory)
     const source = read(filename, memory, wrapper)
     const seed = native.crc32c(
       Buffer.from(`${process.version} ${process.versions.v8} ${process.arch}`),

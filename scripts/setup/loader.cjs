@@ -5,8 +5,10 @@
 // separate if that cache is cleared, as by `jest.resetModules()`.
 'use strict'
 
-/** The build fills in the hash and a function that requires the file, for each bundle. */
-const files = {}
+// The build fills in these two, with a line for each bundle.
+const hashes = {}
+function requireBundle(_name) {}
+
 /** For each bundle that has run, its imports and the functions that return the exports of its modules. */
 const bundles = new Map()
 const running = new Set()
@@ -33,12 +35,11 @@ function fileOf(name) {
     throw new Error(
       'varve cannot run inside a bundle that is an ES module. Mark it as external (esbuild: --external:varve).'
     )
-  const [hash, read] = files[name]
   let file
   try {
     // Only the bundles that every open needs have a code cache. It needs the addon, which a client does not load.
     if (name === 'database' || running.has('database')) file = require('./code-cache.cjs')(name)
-    file ??= read()
+    file ??= requireBundle(name)
   } catch (cause) {
     if ((cause.code === 'EMFILE' || cause.code === 'ENFILE') && bundles.has('base')) {
       const { VarveError } = load('base', 'lib/base/errors.ts')
@@ -51,7 +52,7 @@ function fileOf(name) {
         : 'The package must stay installed while the process runs, and a file descriptor must be free.'
     throw new Error(`varve could not load its bundle '${name}' from ${__dirname}. ${advice}`, { cause })
   }
-  if (file.hash === hash) return file
+  if (file.hash === hashes[name]) return file
   throw new Error(`The files of varve in ${__dirname} were replaced while this process was running. Restart it.`)
 }
 
@@ -61,7 +62,7 @@ function run(name) {
   const file = fileOf(name)
   running.add(name)
   try {
-    bundles.set(name, { imports: file.imports, modules: file.run(load, lazily) })
+    bundles.set(name, { imports: file.imports, modules: file.run(load, lazily), others: undefined })
   } finally {
     running.delete(name)
   }
@@ -80,7 +81,11 @@ function complete(name) {
 /** The exports of the module that was built from `source`. */
 function load(name, source) {
   run(name)
-  return bundles.get(name).modules[source]()
+  const bundle = bundles.get(name)
+  const entry = bundle.modules.entries[source]
+  if (entry !== undefined) return entry()
+  bundle.others ??= bundle.modules.others()
+  return bundle.others[source]()
 }
 
 /** Stands in for a module until its first use. `replace` loads the module, and puts it in the place of the result. */
