@@ -30,7 +30,7 @@ async function loadedBy(body: string): Promise<{ files: string[]; builtIns: stri
 }
 
 const requiring = (path: string): string => `require(${JSON.stringify(join(root, 'dist', path))})`
-const heavy = /^(crypto|net|tls|http|zlib|v8|child_process|perf_hooks)$|^internal\/crypto\//
+const heavy = /^(crypto|net|tls|http|zlib|v8|child_process|perf_hooks|worker_threads)$|^internal\/crypto\//
 
 test('open, put, get and close load no other features, and no heavy module of Node.js', async () => {
   const path = scratch()

@@ -31,7 +31,8 @@ export const positionName = 'POSITION'
 /** The files of crash-guard.ts. They are 'foreign', too. */
 export const markName = '.attempt'
 export const stoppedName = (hash: number): string => `.stopped-${hash.toString(16).padStart(8, '0')}`
-export const isGuardName = (name: string): boolean => name === markName || (name.startsWith('.') && /^\.stopped-[0-9a-f]{8}$/.test(name))
+export const isGuardName = (name: string): boolean =>
+  name === markName || (name.startsWith('.') && /^\.stopped-[0-9a-f]{8}$/.test(name))
 /** Describes the cluster that a member belongs to; the server writes it. */
 export const clusterFileName = 'cluster.json'
 /** Exists while the database is restored. */
@@ -67,7 +68,8 @@ const fixed: Readonly<Record<string, FileKind>> = {
 export function parseName(name: string): FileName {
   const kind = Object.hasOwn(fixed, name) ? fixed[name] : undefined
   if (kind !== undefined) return { kind, number: 0 }
-  if (name.endsWith('.tmp') && /^(CURRENT|IDENTITY|KEY|RESTORE|LOAD-\d{6,15})\.tmp$/.test(name)) return { kind: 'temporary', number: 0 }
+  if (name.endsWith('.tmp') && /^(CURRENT|IDENTITY|KEY|RESTORE|LOAD-\d{6,15})\.tmp$/.test(name))
+    return { kind: 'temporary', number: 0 }
   const numbered = /^(?:(MANIFEST)-)?(\d{6,15})(?:\.(wal|sst))?$/.exec(name)
   if (numbered === null) return { kind: 'foreign', number: 0 }
   const number = Number(numbered[2])

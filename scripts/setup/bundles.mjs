@@ -88,7 +88,8 @@ async function exportsOf(context, source) {
 function listOf(exported) {
   const all = [...exported].map(([source, names], index) => ({ source, names, as: `m${index}` }))
   const membersOf = ({ names, as }) => names.map((name) => `${name}: ${as}.${name}`).join(', ')
-  const tableOf = (some = []) => `{\n${some.map((one) => `'${one.source}': () => ({ ${membersOf(one)} })`).join(',\n')}\n}`
+  const tableOf = (some = []) =>
+    `{\n${some.map((one) => `'${one.source}': () => ({ ${membersOf(one)} })`).join(',\n')}\n}`
   const groups = Object.groupBy(all, ({ source }) => (entries.includes(source) ? 'entries' : 'others'))
   return `${all.map(({ source, as }) => `import * as ${as} from '${source}'`).join('\n')}
 export default { entries: ${tableOf(groups.entries)}, others: () => (${tableOf(groups.others)}) }`
@@ -180,5 +181,8 @@ export function loaderText(hashes) {
   const template = readFileSync(inRoot('scripts', 'setup', 'loader.cjs'), 'utf8')
   return template
     .replace('const hashes = {}', `const hashes = {\n${members.join(',\n')}\n}`)
-    .replace('function requireBundle(_name) {}', `function requireBundle(name) {\n  switch (name) {\n${cases.join('\n')}\n  }\n}`)
+    .replace(
+      'function requireBundle(_name) {}',
+      `function requireBundle(name) {\n  switch (name) {\n${cases.join('\n')}\n  }\n}`
+    )
 }
