@@ -80,11 +80,14 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
   let isOwner = true
   let failure: unknown
   if (!isUnchanged()) {
+    // It runs beside the following steps. After a failure, `log.close` tries again and reports the error.
+    const syncing = writer.failure === undefined && log.state().needsSync && log.trySync()
     isOwner = await recovered.disk.renewLock(recovered.lock as native.Lock).then(
       () => true,
       () => false
     )
     if (isOwner) failure = await flushAtClose(components)
+    await syncing
   }
   await scheduler.close()
   await idleMaintenance.close()

@@ -123,11 +123,9 @@ async function endLongSegment({ log, tree, settings, recovered }: ShrinkingConte
 
 export async function shrinkAtClose(components: ShrinkingContext): Promise<void> {
   await components.log.stopReserving()
-  if (isLogLong(components, longBytesMin.start)) {
-    // Dropping the flushed segment needs both, and repeats what fails here.
-    const { log } = components
-    await together([flushMemtable(components), log.trySync(), log.prepare().catch(noop)])
-  }
+  // The flushed segment is dropped only when there is a next one.
+  if (isLogLong(components, longBytesMin.start))
+    await together([flushMemtable(components), components.log.prepare().catch(noop)])
   // Without space for another segment the flushed one stays until the next open.
   await dropFlushed(components).catch(() => undefined)
   await endLongSegment(components).catch(() => undefined)
