@@ -486,8 +486,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
       change: changeStored,
       scope,
       expiry: keepsExpiry ? 'kept' : given,
-      options,
-      isAlone: false
+      options
     }
     const updated = this.#updates.run(keyed.toString('latin1'), { timeoutMs, signal }, work)
     return this.#onStrings([keyed], updated)

@@ -2,7 +2,7 @@
 // before, and one APPLY has all their puts. So a *round* takes two trips to the server, however many calls it has.
 //
 // With EACH, the indexes check each of these values, and not only the last. If the server refuses the request, its calls
-// run one by one, so that only the call with the refused value fails.
+// run one by one, so that only the call with the refused value fails. A function runs again only for another value.
 
 import type { AsyncResource } from 'node:async_hooks'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
@@ -21,9 +21,13 @@ export interface Update {
   readonly scope: AsyncResource
   readonly expiry: Expiry | undefined | 'kept'
   readonly options: DecideOptions
-  /** A request with its put was refused. */
-  isAlone: boolean
+  /** The longest round that it may begin, after one with it has failed. */
+  callsMax?: number
+  /** The last run of the function. */
+  last?: { readonly given: Buffer | undefined; readonly outcome: Outcome }
 }
+
+type Outcome = ReturnType<Update['change']> | { readonly error: unknown }
 
 interface Stored {
   readonly value: string | Uint8Array
@@ -34,18 +38,27 @@ type Call = QueuedUpdate<Update>
 
 interface Follower {
   readonly call: Call
-  readonly outcome: { readonly result: unknown } | { readonly error: unknown }
+  readonly outcome: Outcome
 }
 
 const roundCallsMax = 128
 const roundBytesMax = 64 << 10
+/** The functions of a round hold the event loop. */
+const roundMsMax = 2
+const callsPerClockReading = 8
 
 /** Only the server knows whether a given date has passed, and whether it accepts that. */
-const mayShare = ({ isAlone, expiry }: Update): boolean => !isAlone && (expiry === 'kept' || expiry?.word !== 'PXAT')
+const mayShare = ({ expiry }: Update): boolean => expiry === 'kept' || expiry?.word !== 'PXAT'
 
 /** Whether nothing was written, and a part of the request might be accepted. */
 const isRefusal = ({ code, reply }: ClientError): boolean =>
   reply === 'ERR' || code === 'DUPLICATE_KEY' || code === 'TOO_LARGE' || (code === 'BUSY' && reply === undefined)
+
+const refusesEach = ({ reply, message }: ClientError): boolean => reply === 'ERR' && /\bEACH\b/.test(message)
+
+function limitRounds(calls: readonly Call[], callsMax: number): void {
+  for (const { work } of calls) work.callsMax = Math.min(work.callsMax ?? callsMax, callsMax)
+}
 
 /** @internal */
 export class UpdateRounds {
@@ -69,8 +82,11 @@ export class UpdateRounds {
       return calls
     }
     const make = (seen: Entries): Made<unknown> => {
-      release()
-      return makeRound(first.work, seen, this.#takesEach && mayShare(first.work) ? waiting() : [], followers)
+      // After a conflict. Another writer that spoils each round of this length may leave time for a shorter one.
+      const spoiled = release()
+      if (spoiled.length > 0) limitRounds([first, ...spoiled], Math.ceil(spoiled.length / 2))
+      const isShared = this.#takesEach && mayShare(first.work)
+      return makeRound(first.work, seen, isShared ? waiting() : [], followers, monotonicMs)
     }
     try {
       first.resolve(await decide({ send, monotonicMs, timeoutMs }, [key], make, options))
@@ -80,9 +96,9 @@ export class UpdateRounds {
         for (const call of [first, ...taken]) call.reject(error)
         return false
       }
-      if ((error as ClientError).message.includes('EACH')) this.#takesEach = false
-      for (const { work } of taken) work.isAlone = true
-      return this.run(first, timeoutMs - (monotonicMs() - startMs), () => [])
+      if (refusesEach(error as ClientError)) this.#takesEach = false
+      limitRounds([first, ...taken], 1)
+      return this.run(first, timeoutMs - (monotonicMs() - startMs), waiting)
     }
     for (const { call, outcome } of followers) {
       if ('result' in outcome) call.resolve(outcome.result)
@@ -97,36 +113,55 @@ function makeRound(
   first: Update,
   { entries: [entry] }: Entries,
   waiting: Iterable<Call>,
-  followers: Follower[]
+  followers: Follower[],
+  monotonicMs: () => number
 ): Made<unknown> {
   const words: RequestArgument[] = []
+  const endMs = monotonicMs() + roundMsMax
   let bytesLeft = roundBytesMax
   let stored: Stored | undefined = entry && {
     value: entry.value,
     expiry: entry.expiresAt === undefined ? undefined : { word: 'PXAT', ms: entry.expiresAt }
   }
-  const apply = ({ key, change, scope, expiry }: Update, given: Buffer | undefined): unknown => {
-    const { result, bytes } = scope.runInAsyncScope(change, undefined, given)
-    if (bytes === undefined) return result
-    // A later function may change the bytes that this one has returned.
-    const value = typeof bytes === 'string' || bytes.length >= bytesLeft ? bytes : Buffer.from(bytes)
-    stored = { value, expiry: expiry === 'kept' ? stored?.expiry : expiry }
-    bytesLeft -= bytes.length
-    words.push(...wordsOfPut(key, value, stored.expiry))
-    return result
+  const apply = (update: Update): Outcome => {
+    const given = typeof stored?.value === 'string' ? Buffer.from(stored.value) : (stored?.value as Buffer | undefined)
+    const outcome = outcomeOf(update, given)
+    const value = 'bytes' in outcome ? outcome.bytes : undefined
+    bytesLeft -= Math.max(given?.length ?? 0, value?.length ?? 0)
+    if (value === undefined) return outcome
+    stored = { value, expiry: update.expiry === 'kept' ? stored?.expiry : update.expiry }
+    words.push(...wordsOfPut(update.key, value, stored.expiry))
+    return outcome
   }
-  const result = apply(first, entry?.value)
+  const outcome = apply(first)
+  if ('error' in outcome) throw outcome.error
   // Without a write there is no check of the entry, which was read before the followers were called.
   for (const call of words.length === 0 ? [] : waiting) {
     const { work } = call
-    if (followers.length === roundCallsMax - 1 || bytesLeft <= 0) break
+    const calls = followers.length + 1
+    if (calls >= (first.callsMax ?? roundCallsMax) || bytesLeft <= 0) break
+    if (calls % callsPerClockReading === 0 && monotonicMs() > endMs) break
     if (!mayShare(work) || (work.options.sync === true) !== (first.options.sync === true)) break
     call.isTaken = true
-    try {
-      followers.push({ call, outcome: { result: apply(work, Buffer.from((stored as Stored).value)) } })
-    } catch (error) {
-      followers.push({ call, outcome: { error } })
-    }
+    followers.push({ call, outcome: apply(work) })
   }
-  return { words: followers.length === 0 ? words : ['EACH', ...words], result }
+  return { words: followers.length === 0 ? words : ['EACH', ...words], result: outcome.result }
+}
+
+/** A function may change the bytes that it gets or has returned, so those that a round uses again are copied. */
+function outcomeOf(update: Update, given: Buffer | undefined): Outcome {
+  const { last, scope, change } = update
+  if (last !== undefined && (given === undefined ? last.given === undefined : last.given?.equals(given) === true))
+    return last.outcome
+  // A long value ends the round, so no refusal makes the function run again.
+  const isLong = given !== undefined && given.length >= roundBytesMax
+  let outcome: Outcome
+  try {
+    outcome = scope.runInAsyncScope(change, undefined, isLong ? given : given && Buffer.from(given))
+    if (!isLong && typeof outcome.bytes === 'object') outcome = { ...outcome, bytes: Buffer.from(outcome.bytes) }
+  } catch (error) {
+    outcome = { error }
+  }
+  if (!isLong) update.last = { given, outcome }
+  return outcome
 }

@@ -76,8 +76,44 @@ test('an index by function checks each value, too', async () => {
   await db.put('other', { name: 'ab' })
   await using server = await serve({ db, port: 0 })
   await using client = await Client.connect<string, Named>({ port: server.port as number, valueEncoding: 'json' })
-  const append = (text: string) => client.update('k', (one) => ({ name: (one?.name ?? '') + text })).catch(codeOf)
+  const runs: string[] = []
+  const append = (text: string) =>
+    client
+      .update('k', (one) => {
+        runs.push(text)
+        return { name: (one?.name ?? '') + text }
+      })
+      .catch(codeOf)
   expect(await Promise.all([...'abc'].map(append))).toEqual([{ name: 'a' }, 'DUPLICATE_KEY', { name: 'ac' }])
+  // Only the last function gets another value after the refusal.
+  expect(runs).toEqual([...'abcc'])
+})
+
+test('a long queue advances beside a writer that spoils each long round', async () => {
+  await using db = await open(scratch())
+  await using server = await serve({ db, port: 0 })
+  await using client = await Client.connect({ port: server.port as number })
+  let runs = 0
+  const change = (): string => {
+    if (++runs > 1000) throw new Error('The functions run too often.')
+    if (runs % 5 === 0) db.putSync('k', `other ${runs}`)
+    return `own ${runs}`
+  }
+  await expect(Promise.all(Array.from({ length: 100 }, () => client.update('k', change)))).resolves.toHaveLength(100)
+})
+
+test('slow functions end a round early', async () => {
+  await using db = await open(scratch())
+  await using server = await serve({ db, port: 0 })
+  await using client = await Client.connect({ port: server.port as number })
+  const stored = new Set<string | undefined>()
+  const change = (value = ''): string => {
+    stored.add(db.getSync('k'))
+    for (const endMs = performance.now() + 1; performance.now() < endMs;);
+    return `${value}x`
+  }
+  await Promise.all(Array.from({ length: 32 }, () => client.update('k', change)))
+  expect(stored.size).toBeGreaterThanOrEqual(4)
 })
 
 test('a waiting update sees the writes that were called before it', async () => {
