@@ -97,13 +97,13 @@ const callWeight = 4
 
 /** Repeats an attempt, which resolves to undefined after a conflict. */
 export async function untilCommitted<Result>(
-  once: (conflicts: number) => Promise<{ readonly result: Result } | undefined>,
+  once: () => Promise<{ readonly result: Result } | undefined>,
   withCommitLease: WithCommitLease
 ): Promise<Result> {
   for (let conflicts = 0; ; conflicts++) {
     // A conflict during a lease comes from a plain write.
     const ms = conflicts > conflictsMax ? priorityMs : undefined
-    const outcome = await (conflicts < conflictsMax ? once(conflicts) : withCommitLease(() => once(conflicts), ms))
+    const outcome = await (conflicts < conflictsMax ? once() : withCommitLease(once, ms))
     if (outcome !== undefined) return outcome.result
   }
 }
@@ -112,6 +112,8 @@ export class DecisionRounds {
   readonly #context: RemoteContext
   readonly #calls = new SlicedCalls<Call>((calls) => this.#runAll(calls))
   #batch: Batch | undefined
+  /** A conflict halves it, because a shorter round is less likely to meet another one, and wastes less work. */
+  #callsMax = roundCallsMax
 
   constructor(context: RemoteContext) {
     this.#context = context
@@ -141,9 +143,8 @@ export class DecisionRounds {
       const first = left[0] as Call
       try {
         if (first.calledMs !== undefined) spaces.blocked.checkWait(first.calledMs)
-        left = await untilCommitted(async (conflicts) => {
-          // A shorter round is less likely to meet a further conflict, and wastes less work.
-          left = await this.#runRound(left, Math.ceil(roundCallsMax / 2 ** Math.min(conflicts, 16)))
+        left = await untilCommitted(async () => {
+          left = await this.#runRound(left)
           return left[0] === first ? undefined : { result: left }
         }, withCommitLease)
       } catch (error) {
@@ -155,7 +156,7 @@ export class DecisionRounds {
   }
 
   /** Resolves to the calls that are not settled. It rejects only with an error of the first call, and has then settled none. */
-  async #runRound(calls: readonly Call[], callsMax: number): Promise<Call[]> {
+  async #runRound(calls: readonly Call[]): Promise<Call[]> {
     const { writer, turn, checkView } = this.#context
     await writer.drain()
     checkView()
@@ -175,14 +176,18 @@ export class DecisionRounds {
         // The round may replace a damaged entry. Otherwise the call fails as the first of the next round.
         break
       }
-      const { operations } = call.attempt
+      const { operations, checks } = call.attempt
       if (operations?.batch !== undefined && !isFirst) break
-      round.add(call, operations)
-      const pause = turn.spend(callWeight * (1 + (operations?.count ?? 0)) + weightOf(operations?.payload.length ?? 0))
+      round.add(call, call.attempt)
+      const entries = 1 + checks.length + (operations?.count ?? 0)
+      const pause = turn.spend(callWeight * entries + weightOf(operations?.payload.length ?? 0))
       if (pause !== undefined) await pause
-      if (round.isFull || round.calls.length === callsMax) break
+      if (round.isFull || round.calls.length === this.#callsMax) break
     }
-    return [...(await this.#commit(round.calls)), ...calls.slice(round.calls.length)]
+    const skipped = await this.#commit(round.calls)
+    const { length } = round.calls
+    this.#callsMax = skipped.length > 0 ? Math.ceil(length / 2) : Math.min(2 * this.#callsMax, roundCallsMax)
+    return [...skipped, ...calls.slice(length)]
   }
 
   /** Returns undefined if the call has to wait for the commits of the round. All reads begin in one step, so they see the same state. */
@@ -309,17 +314,20 @@ class Round {
   isFull = false
   readonly #written = new Map<KnownSpace, Map<string, LoggedOperation>>()
   #bytes = 0
+  /** The number of its checks and operations. */
+  #entries = 0
 
   writeOf({ space, key }: SpaceKey): LoggedOperation | undefined {
     return this.#written.get(space)?.get(textOfKey(key))
   }
 
-  add(call: Call, operations: Operations | undefined): void {
+  add(call: Call, { checks, operations }: Attempt): void {
     this.calls.push(call)
-    if (operations === undefined) return
-    this.#bytes += operations.payload.length
-    this.isFull = this.#bytes > limits.slicedBytes || operations.count > limits.slicedOperations
-    if (this.isFull) return
+    for (const check of checks) this.#bytes += (check[1]?.length ?? 0) + (check.length === 4 ? check[2].length : 0)
+    this.#bytes += operations?.payload.length ?? 0
+    this.#entries += checks.length + (operations?.count ?? 0)
+    this.isFull = this.#bytes > limits.slicedBytes || this.#entries > limits.slicedOperations
+    if (this.isFull || operations === undefined) return
     for (const operation of operationsOf(operations.payload, true)) {
       // A space may have replaced its provisional id since the operations were encoded.
       const space = operations.spaces.find(({ id }) => id === operation.space)

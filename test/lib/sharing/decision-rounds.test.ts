@@ -127,3 +127,27 @@ test('after a conflict the calls keep their order, and only those with changed e
   expect(results).toEqual(['2', 'first', '3', '3!', 'second'])
   expect([await owner.getMany(['n', 'last']), unrelated.mock.calls.length]).toEqual([['3!', 'second'], 1])
 })
+
+test('rounds stay short beside a writer that spoils each long one', async () => {
+  const { owner, db } = await attached()
+  let runs = 0
+  const change = (): string => {
+    if (++runs % 5 === 0) owner.putSync('k', `other ${runs}`)
+    return `own ${runs}`
+  }
+  await Promise.all(Array.from({ length: 200 }, () => db.update('k', change)))
+  expect(runs).toBeLessThan(6 * 200)
+})
+
+test('the checks of a round are limited, also if its calls write nothing', async () => {
+  const { owner, db } = await attached()
+  const keys = Array.from({ length: 600 }, (_, i) => `key ${i}`)
+  const look = (): string | undefined => owner.getSync('a')
+  const decide = () => db.decide(keys, () => ({ result: look() }))
+  const [, ...found] = await Promise.all([db.update('a', append('1')), decide(), decide(), decide()])
+  expect(found).toEqual([undefined, undefined, '1'])
+  const seen = new Set<unknown>()
+  const reads = () => Array.from({ length: 100 }, () => db.update('a', () => void seen.add(look())))
+  await Promise.all([db.update('a', append('x'.repeat(16_000))), ...reads()])
+  expect(seen.size).toBe(2)
+})
