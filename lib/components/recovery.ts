@@ -268,8 +268,9 @@ async function resume(replayed: Replayed, file: ManifestFile, settings: Settings
   const { disk, directory, names, version, nextNumber } = replayed
   if (names.some(leftoversOf(version, file.name))) return undefined
   if (disk.key !== undefined && !(await hasKeyCopies(disk, directory))) return undefined
-  const retention = await resumedRetention(replayed, settings.historyBytes, settings.archive !== undefined)
-  return { manifest: Manifest.resume(disk, directory, file, version), retention, nextNumber }
+  const hasArchive = settings.archive !== undefined
+  const retention = await resumedRetention(replayed, settings.historyBytes, hasArchive)
+  return { manifest: Manifest.resume(disk, directory, file, version, hasArchive), retention, nextNumber }
 }
 
 // Adds the given options to the stored ones, and begins a new lineage in a copy or after a repair. The manifest

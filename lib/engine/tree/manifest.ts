@@ -6,7 +6,7 @@
 //
 // It also has the stored `options` and the `lineage`. Versions up to 0.2.0 ignore both, and leave them out of the
 // manifests that they write. Versions up to 0.8.0 do the same with `timeAnchor`, `archiveMark`, and `session`, which adds
-// one session to the lineage.
+// one session to the lineage. For them, a line with `session` also has a `lineage`, which may lack the older sessions.
 //
 // CURRENT names the current manifest. A new one is written like this: create → write → sync → CURRENT.tmp → sync →
 // rename → sync the directory. An invalid last line is a torn append and is ignored; any other invalid line is damage.
@@ -337,10 +337,15 @@ export class Manifest {
     this.#version = version
   }
 
-  /** Continues a file that has the version without its last session. */
-  static resume(disk: Disk, directory: string, file: ManifestFile, version: Version): Manifest {
+  /**
+   * Continues a file that has the version without its last session. Version 0.8.0 checks no position that is older than the
+   * sessions of the last `lineage`. With an archive it gets all of them, because it has to tell a stale copy from the writer.
+   */
+  static resume(disk: Disk, directory: string, file: ManifestFile, version: Version, hasArchive: boolean): Manifest {
     const manifest = new Manifest({ disk, directory }, file, version)
-    manifest.#opening = { add: [], remove: [], session: version.lineage?.sessions.at(-1) }
+    const whole = version.lineage
+    const lineage = whole === undefined || hasArchive ? whole : { ...whole, sessions: whole.sessions.slice(-2) }
+    manifest.#opening = { add: [], remove: [], lineage, session: whole?.sessions.at(-1) }
     return manifest
   }
 

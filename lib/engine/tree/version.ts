@@ -123,7 +123,7 @@ export interface VersionEdit {
   /** The options that change. */
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
-  /** A session to add to the lineage. */
+  /** A session to add to the present lineage. It takes precedence over `lineage`. */
   readonly session?: Session | undefined
   readonly timeAnchor?: TimeAnchor | undefined
   readonly archiveMark?: string | undefined
@@ -318,7 +318,7 @@ function withState(version: Version, edit: VersionEdit, levels: Levels): Version
     ...(member === undefined ? {} : { member }),
     options: edit.options === undefined ? version.options : changedOptions(version.options, edit.options),
     lineage:
-      edit.lineage ?? (edit.session ? version.lineage && plusSession(version.lineage, edit.session) : version.lineage),
+      edit.session && version.lineage ? plusSession(version.lineage, edit.session) : (edit.lineage ?? version.lineage),
     timeAnchor: edit.timeAnchor ?? version.timeAnchor,
     archiveMark: edit.archiveMark ?? version.archiveMark,
     dataFormat: laterFormat(version.dataFormat, edit.dataFormat)

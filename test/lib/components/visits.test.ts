@@ -1,11 +1,13 @@
 // A closed directory is resumed: a visit that only reads changes nothing, and one that writes continues the files.
-import { cpSync, linkSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
+import { cpSync, linkSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { constants } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import { visitMsMax } from '../../../lib/components/activation.ts'
 import { Database } from '../../../lib/database/database.ts'
+import { readableEdits } from '../../../lib/engine/tree/manifest.ts'
 import { type OpenOptions, open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { imageOf, keyA } from '../support/encryption.ts'
@@ -101,6 +103,24 @@ describe('on a real disk', () => {
     await db.close()
     await using again = await open(path)
     expect(await again.keys().all()).toEqual(accepts ? ['a', 'b'] : ['a'])
+  })
+
+  test.each([
+    ['without', 2],
+    ['with', 4]
+  ])('%s an archive, the last lineage of the manifest has %i sessions', async (kind, count) => {
+    const options = kind === 'with' ? { archive: { url: pathToFileURL(scratch()).href } } : {}
+    const path = await closed(options)
+    let sessions: readonly unknown[] = []
+    for (let visit = 0; visit < 3; visit++) {
+      await using db = await open(path, options)
+      await db.put('a', '2')
+      sessions = componentsOf(db).history.lineage.sessions
+    }
+    // Version 0.8.0 reads only that.
+    const manifest = readdirSync(path).find((name) => name.startsWith('MANIFEST')) as string
+    const stated = readableEdits(readFileSync(join(path, manifest))).findLast(({ lineage }) => lineage)?.lineage
+    expect([sessions.length, stated?.sessions]).toEqual([4, sessions.slice(-count)])
   })
 
   test('a changed option is stored without a write', async () => {
