@@ -35,7 +35,7 @@ export interface DestroyOptions {
  * may be missing. After a failure, repeat the call.
  *
  * @throws VarveError: VARVE_LOCKED, VARVE_MEMBER, VARVE_OTHER_STORE, VARVE_IO_ERROR, VARVE_BUCKET,
- * VARVE_INVALID_ARGUMENT
+ * VARVE_INVALID_ARGUMENT, VARVE_ARCHIVE_CONFLICT
  * @example
  * import { destroy } from 'varve'
  * await destroy('./data')
@@ -48,7 +48,8 @@ export async function destroy(directory: string, options?: DestroyOptions, ...fu
     checkPermission('write', path)
     await refuseOtherStore(disk, path)
     const archive = options?.archive
-    const removeCopies = async (): Promise<void> => (archive === undefined ? undefined : removeArchive(disk, archive))
+    const removeCopies = async (): Promise<void> =>
+      archive === undefined ? undefined : removeArchive(disk, path, archive)
     if ((await disk.statIfThere(path)) === undefined) return removeCopies()
     await (filesOf(await disk.list(path)).length > 0 ? removeFiles(disk, path, removeCopies) : removeCopies())
     if ((await disk.list(path)).length === 0) await disk.removeDirectory(path).catch(() => undefined)

@@ -7,6 +7,7 @@ import { backups, destroy, open } from '../../../../lib/index.ts'
 import { errorReply } from '../../../support/buckets/mock-s3.ts'
 import { scratch } from '../../../support/directory.ts'
 import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
+import { closedDatabase } from '../../support/databases.ts'
 import { keyA } from '../../support/encryption.ts'
 
 async function filled(world: ArchiveWorld): Promise<string> {
@@ -62,6 +63,40 @@ test('an interrupted removal restores no older moment, and the next call complet
     await destroy(scratch(), { archive })
     expect([...world.s3.objects.keys()]).toEqual([])
   }
+})
+
+test('the archive of another database is refused, also that of a successor', async () => {
+  const world = await archiveWorld()
+  const { archive } = world.options()
+  const replaced = await filled(world)
+  const successor = await world.open(undefined, { restoreIfMissing: true })
+  await successor.close()
+  for (const path of [await closedDatabase(), replaced]) {
+    await expect(destroy(path, { archive })).rejects.toMatchObject({ code: 'VARVE_ARCHIVE_CONFLICT' })
+    expect([existsSync(path), await world.keysAt()]).toEqual([true, [...'abc']])
+  }
+  await destroy(successor.path, { archive })
+  expect([...world.s3.objects.keys()]).toEqual([])
+})
+
+test('an encrypted database is recognised without its key', async () => {
+  const world = await archiveWorld()
+  const { archive } = world.options()
+  const db = await world.open(undefined, {}, { encryptionKey: keyA })
+  await world.write(db, 'a')
+  await db.close()
+  await expect(destroy(await closedDatabase(), { archive })).rejects.toMatchObject({ code: 'VARVE_ARCHIVE_CONFLICT' })
+  await destroy(db.path, { archive })
+  expect([...world.s3.objects.keys()]).toEqual([])
+})
+
+test('the tables of an unfinished first backup stay', async () => {
+  const { s3, url, bucket, names } = await archiveWorld()
+  await using db = await open(await closedDatabase())
+  await db.backup(url, bucket)
+  for (const name of names('backups')) s3.objects.delete(name)
+  await destroy(scratch(), { archive: { url, ...bucket } })
+  expect(names('tables')).not.toEqual([])
 })
 
 test('plain backups are refused', async () => {
