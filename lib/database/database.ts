@@ -32,7 +32,6 @@ import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { CollectionPresence } from '../engine/write/collection-presence.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
-import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import { type CloseOptions, closeRefusalOf, closeTimeoutOf } from '../options/close.ts'
 import { compressionOf } from '../options/options.ts'
 import { isUnset, unsetKey } from '../options/unset-keys.ts'
@@ -150,8 +149,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   skipUnbuiltIndexes(): void {
     this.components.skipsUnbuiltIndexes = true
     this.components.spaces.blocked.unguard()
-    // Requests read the stored indexes, so none of them would start a build.
-    if (IndexedSpace.unbuilt(this.components).length > 0) this.components.activation.activate()
+    // A server is no short visit. No request would start its builds, and its health has to show a conflict of the archive.
+    this.components.activation.activate()
   }
 
   /** @internal */

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { Client } from '../../../server/client/index.ts'
+import { withoutActivationTimer } from '../../lib/support/activation.ts'
 import { type MockS3, startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
@@ -89,6 +90,18 @@ test('a server that is restarted in a conflict starts, and refuses the writes of
   await using client = await Client.connect({ host: '127.0.0.1', port: Number(server.port), password: 'word' })
   await expect(client.put('b', '1')).rejects.toThrow('has taken over')
   expect([await client.get('a'), await client.get('b')]).toEqual(['1', undefined])
+})
+
+test('a server that has left its archive complete finds a conflict without a write', async () => {
+  using _noTimer = withoutActivationTimer()
+  const options = { path: scratch(), port: 0, config: { archive: archiveKeys(s3) } }
+  const old = await served(options)
+  await redisOf(old).set('a', '1')
+  await old.close()
+  const next = await start()
+  await expect.poll(() => next.redis.info()).toContain('archive_state:ok')
+  const redis = redisOf(await served(options))
+  await expect.poll(() => redis.info()).toContain('archive_state:conflict')
 })
 
 test('the command asks the owner of a shared directory', async () => {
