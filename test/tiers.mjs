@@ -187,7 +187,8 @@ export const releaseCheck = {
     system/library/kill system/library/power-cut
     system/library/campaigns/faults system/library/campaigns/short-writes system/library/campaigns/damage
     system/library/campaigns/repair system/library/campaigns/busy-crashes system/library/campaigns/copy-faults
-    system/library/campaigns/member-crashes system/library/campaigns/visits system/library/campaigns/encrypted/
+    system/library/campaigns/member-crashes system/library/campaigns/visits system/library/campaigns/archive-visits
+    system/library/campaigns/encrypted/
     server/simulation/simulation server/simulation/lasting system/cluster/simulation system/shards/simulation
     system/cluster/kill system/cluster/all-killed system/cluster/power-cut system/cluster/exactly-once
     system/cluster/transactions system/cluster/partition`,

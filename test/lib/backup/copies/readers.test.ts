@@ -90,6 +90,17 @@ test('beside a writer that replaces the tables, the backup continues with a newe
   expect(await contentOf(reader)).toEqual(content)
 })
 
+test('the temporary table of an encrypted database is encrypted', async () => {
+  await using db = await filled({ encryptionKey: keyA })
+  await using reader = await open(db.path, { readOnly: true, encryptionKey: keyA })
+  const image = await runReaderCopy(Database.componentsOf(reader), async (source) => {
+    await source.pin()
+    return imageOf(temporary)
+  })
+  expect(Object.keys(image).filter((name) => name.endsWith('.sst'))).toHaveLength(1)
+  expect(Object.values(image).join()).not.toContain('secret')
+})
+
 test('a table that is lost fails the backup', async () => {
   const db = await filled()
   await db.close()
