@@ -4,10 +4,12 @@ import { existsSync, readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
-import { describe, expect, onTestFinished, test } from 'vitest'
-import { type Database, destroy, type Migration, open, repair, restore, rewrite } from '../../../lib/index.ts'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Database } from '../../../lib/database/database.ts'
+import { destroy, type Migration, open, repair, restore, rewrite } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { failureOf } from '../support/databases.ts'
+import { imageOf } from '../support/encryption.ts'
 import { type JsonDb, modes, openAs } from '../support/modes.ts'
 import { inThread, isOwner, join } from '../support/sharers.ts'
 
@@ -185,6 +187,40 @@ test('with nothing to do, the call neither writes nor locks', async () => {
   expect(await db.migrate(counting('a'))).toEqual([])
   expect(state()).toEqual(before)
   expect(readdirSync(path)).not.toContain('.migration-lock')
+})
+
+test.each([false, true])(
+  'with nothing to do, a visit stays passive and changes no data, shared: %s',
+  async (shared) => {
+    const path = scratch()
+    {
+      await using db = await open(path, { shared })
+      await db.migrate(counting('a'))
+    }
+    const files = () => ({ ...imageOf(path), POSITION: undefined })
+    const before = files()
+    const db = await open(path, { shared })
+    const { activation } = Database.componentsOf(db)
+    // This cancels the timer, which a slow run would reach.
+    activation.end()
+    const activate = vi.spyOn(activation, 'activate')
+    expect(await db.migrate(counting('a'))).toEqual([])
+    expect(activate).not.toHaveBeenCalled()
+    await db.close()
+    expect(files()).toEqual(before)
+  }
+)
+
+test('with nothing to do, the call needs no owner', async () => {
+  const path = scratch()
+  const owner = await inThread(path)
+  const first = await join(path)
+  await first.migrate(counting('a'))
+  await first.close()
+  await owner.hang()
+  const db = await join(path, { ownerTimeoutMs: 600_000 })
+  expect(await db.migrate(counting('a'))).toEqual([])
+  await db.close()
 })
 
 test('a read-only database checks the record, and refuses a step', async () => {

@@ -24,6 +24,8 @@ export interface SpaceState {
   /** The names of the stored indexes. */
   readonly indexes: readonly string[]
   readonly compression: string | undefined
+  /** Only in the default space: the names of the recorded steps of `migrate`. */
+  readonly migrations?: readonly string[]
 }
 
 /** The spaces that exist, by name. */

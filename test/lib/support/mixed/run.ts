@@ -22,6 +22,7 @@ import {
   deleteLargeRange,
   dropSpace,
   load,
+  migrate,
   ttlMsMax,
   write
 } from './writes.ts'
@@ -52,7 +53,8 @@ const dateReadingMsMax = 10_000
 
 /** Work that a crash may interrupt. */
 const works: readonly (readonly [weight: number, name: string, work: Work])[] = [
-  [45, 'write', burst],
+  [41, 'write', burst],
+  [4, 'migrate', migrate],
   [8, 'leave each kind of write unawaited', leaveUnawaited],
   [3, 'touch or persist', changeExpiry],
   [6, 'set fields of a hash', setFields],

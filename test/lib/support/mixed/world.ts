@@ -303,10 +303,11 @@ const headOf = (name: string, indexes: readonly string[], compression: string | 
 ]
 
 function linesOf(state: State): string[] {
-  return [...state.keys()].sort().flatMap((name) => {
+  const lines = [...state.keys()].sort().flatMap((name) => {
     const { indexes, compression } = spaceIn(state, name)
     return [...headOf(name, indexes.toSorted(), compression), ...liveIn(state, name).map(lineOf)]
   })
+  return [...lines, `migrations: ${spaceIn(state, '').migrations}`]
 }
 
 /** `linesOf` for a database. */
@@ -322,5 +323,6 @@ async function describe(db: Db): Promise<string[]> {
     const withExpiry = await Promise.all(entries.map(([key]) => space.getEntry(key, asText)))
     lines.push(...entries.map(([key, text], i) => lineOf([key, { ...entryOf('', withExpiry[i]?.expiresAt), text }])))
   }
-  return lines
+  const record = (await db.system.get('migrations')) as { names: string[] } | undefined
+  return [...lines, `migrations: ${record?.names}`]
 }

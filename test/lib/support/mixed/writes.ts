@@ -1,7 +1,18 @@
 // The steps that write: puts, deletes, batches, and what is done to whole spaces.
 import type { BatchOperation, VarveError } from '../../../../lib/index.ts'
 import { asText, spaceOf } from './mirror.ts'
-import { applied, type Entry, entryOf, liveIn, type Operation, type Person, spaceNames, withSpace } from './model.ts'
+import {
+  applied,
+  type Entry,
+  entryOf,
+  liveIn,
+  type Operation,
+  type Person,
+  spaceIn,
+  spaceNames,
+  withSpace
+} from './model.ts'
+import { checkSame } from './promises.ts'
 import type { World } from './world.ts'
 
 export const tags = ['red', 'green', 'blue'] as const
@@ -96,6 +107,18 @@ export function burst(world: World, space: string = someSpace(world)): Promise<u
     return write(world, [someOperation(world, space), ...others])
   })
   return Promise.all(writes)
+}
+
+/** Adds a step that writes. The recorded ones must not run again. */
+export async function migrate(world: World): Promise<void> {
+  const { migrations: recorded = [] } = spaceIn(world.state, '')
+  const migrations = [...recorded, `step ${recorded.length}`]
+  const run = async (): Promise<void> => {
+    await burst(world)
+    world.assume(withSpace(world.state, '', { migrations }))
+  }
+  const names = await world.db.migrate(migrations.map((name) => ({ name, run })))
+  checkSame('the database equals the model', 'The steps that have run', names, migrations.slice(-1))
 }
 
 /** Deletes a range with so many entries that indexes remove theirs in the background. */
