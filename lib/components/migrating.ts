@@ -1,5 +1,5 @@
-// The owner's side of `db.migrate`. While steps run in any thread or process, writes may pass an index by function that
-// cannot check them (indexes/local/indexed-space.ts). This state is not stored, so it cannot outlive its runner.
+// The owner's side of `db.migrate`. While steps run in any thread or process, its writes may pass an index by function
+// that cannot check them (indexes/local/indexed-space.ts). This state is not stored, so it cannot outlive its runner.
 
 import { sleep } from '../base/clock.ts'
 import { noop } from '../base/empty.ts'

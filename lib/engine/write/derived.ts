@@ -20,6 +20,8 @@ export interface Derived {
   derive(operations: readonly LoggedOperation[], batch: Batch, fetches: Fetches | undefined): Slices | undefined
   /** `derive` for a long write of one hash, without decoding its batch. After a CacheMiss, the batch has to be rewound. */
   deriveHash(workspace: Workspace, key: Uint8Array, batch: Batch, mayBlock: boolean): void
+  /** The error with which an index by function refuses this put while no migration runs. It does not look for duplicates. */
+  refusalByFunctions(put: LoggedOperation): Error | undefined
   /** Whether the writes of hashes have derived operations, and so may be refused. */
   readonly coversHashes: boolean
   /** Notes a batch of a server, which maintains the indexes with stored declarations itself. Returns what is left to derive. */

@@ -575,19 +575,35 @@ export class IndexedSpace implements Derived {
     return indexes
   }
 
+  refusalByFunctions(put: LoggedOperation): Error | undefined {
+    for (const record of this.#records.values()) {
+      if (record.definition !== undefined) continue
+      const live = this.#live.get(record.name)
+      if (live === undefined) {
+        if (this.#isStoredAsUnique(record)) return undeclaredError(record, false)
+      } else if (live.failure === undefined) {
+        const refusal = firstRefusal(live, [{ ...put, space: this.space.id }])
+        if (refusal !== undefined) return refusal
+      } else if (live.definition.isUnique) return unbuiltError(record.name, live.failure)
+    }
+    return undefined
+  }
+
+  #isStoredAsUnique(record: IndexRecord): boolean {
+    return this.#isUnique.getOrInsertComputed(record, () => isStoredAsUnique(this.store, record))
+  }
+
   // A collection has no index keys in an index by function, so only a value can be a duplicate.
   #checkUndeclared(record: IndexRecord, operations: readonly LoggedOperation[], before: Source): void {
     const isServed = this.store.context.skipsUnbuiltIndexes
     // A server checks each request itself, and its batch may have dropped the index. A restore writes what was stored.
     if (isServed && record.unique === true) return
-    const isUnique = this.#isUnique.get(record) ?? isStoredAsUnique(this.store, record)
-    this.#isUnique.set(record, isUnique)
     const isUnchecked = (one: LoggedOperation): boolean =>
       one.type === 'put' &&
       one.space === this.space.id &&
       !one.isTyped &&
       isNewValue(before, one.space, one.key, one.value as Uint8Array)
-    if (isUnique && operations.some(isUnchecked)) throw undeclaredError(record, isServed)
+    if (this.#isStoredAsUnique(record) && operations.some(isUnchecked)) throw undeclaredError(record, isServed)
   }
 
   // Starts a build that has not begun, or has failed for a reason that may pass. REQUIRES: the disk accepts puts.
@@ -600,13 +616,9 @@ export class IndexedSpace implements Derived {
   // Refuses a put if the index is unique, because an index whose build has failed cannot recognise a duplicate.
   #checkUnmaintained(record: IndexRecord, live: LiveIndex | undefined): void {
     const { name, definition = {} } = record
-    const cause = live?.failure
-    const code = cause instanceof VarveError ? cause.code : 'VARVE_CLOSED'
     this.#retryBuild(record, live)
-    if (!(live?.definition.isUnique ?? ('unique' in definition && definition.unique))) return
-    const reason = cause === undefined ? '' : ` (${cause.message})`
-    const text = `The unique index '${name}' is not built${reason}, so it cannot check this write. Declare it again, or drop it, and repeat the write.`
-    throw new VarveError(code, text, { cause })
+    if (live?.definition.isUnique ?? ('unique' in definition && definition.unique))
+      throw unbuiltError(name, live?.failure)
   }
 
   erase(batch: Batch): void {
@@ -619,6 +631,12 @@ export const droppedIndexError = (name: string): VarveError =>
     'VARVE_CLOSED',
     `The index '${name}' was dropped or replaced. Call index('${name}', …) again to get the present one.`
   )
+
+function unbuiltError(name: string, cause: Error | undefined): VarveError {
+  const reason = cause === undefined ? '' : ` (${cause.message})`
+  const text = `The unique index '${name}' is not built${reason}, so it cannot check this write. Declare it again, or drop it, and repeat the write.`
+  return new VarveError(cause instanceof VarveError ? cause.code : 'VARVE_CLOSED', text, { cause })
+}
 
 const passedIndexError = (name: string, cause: Error | undefined): VarveError | undefined =>
   cause &&

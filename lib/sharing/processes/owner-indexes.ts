@@ -286,9 +286,14 @@ export class OwnerIndexes {
       else if (hasOtherKeys === true && !(from.isLocal && this.#own.hasLatest(index)))
         refuse(otherKeysError(index.name))
     }
-    if (refusals.size > 0) return refusals
-    if (!isMigrating) this.#unrestricted.add(from)
-    return undefined
+    if (refusals.size === 0) {
+      if (!isMigrating) this.#unrestricted.add(from)
+      return undefined
+    }
+    return (space, written) => {
+      const refusal = refusals.get(space)
+      return written !== 'hash' || refusal?.coversHashes === true ? refusal?.error : undefined
+    }
   }
 
   /** Whether the process has all functions that the owner needs. */

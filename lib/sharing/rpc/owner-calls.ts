@@ -50,8 +50,8 @@ export interface ReceivedRequest {
   readonly payload: Uint8Array
 }
 
-/** The spaces into which a sender must not put values, and perhaps hashes, each with the error to answer. */
-export type Refusals = ReadonlyMap<KnownSpace, { readonly error: Error; readonly coversHashes: boolean }>
+/** Returns the error to answer if the sender must not store this value in the space, or a hash. */
+export type Refusals = (space: KnownSpace, written: LoggedOperation | 'hash') => Error | undefined
 
 /** The operations of a request with the owner's ids, and their spaces. */
 interface Copied {
@@ -124,15 +124,16 @@ export class OwnerCalls {
     if (call.type === 'collection') {
       const { name, type } = receivedRequest(call.request)
       if (type !== 'hash' || (name !== 'add' && name !== 'increment')) return
-      const refusal = refusals.get(this.#spaceOf(operandsAtOnce(request.payload).space, request))
-      if (refusal?.coversHashes === true) throw refusal.error
+      const refusal = refusals(this.#spaceOf(operandsAtOnce(request.payload).space, request), 'hash')
+      if (refusal !== undefined) throw refusal
     }
     if (type !== 'write' && type !== 'commit' && type !== 'writeIf' && type !== 'increment') return
     for (const operation of operationsOf(request.payload, true)) {
       const isPut = type === 'increment' || (operation.type === 'put' && !operation.isTyped)
       const isHash = operation.type === 'put' && !isPut && knownTypeOf(operation.value as Uint8Array) === 'hash'
-      const refusal = isPut || isHash ? refusals.get(this.#spaceOf(operation.space, request)) : undefined
-      if (refusal !== undefined && (isPut || refusal.coversHashes)) throw refusal.error
+      const written = isPut ? operation : 'hash'
+      const refusal = isPut || isHash ? refusals(this.#spaceOf(operation.space, request), written) : undefined
+      if (refusal !== undefined) throw refusal
       // Its second operation only carries the expected value.
       if (type === 'writeIf') return
       const pause = this.#context.turn.spend(1)
@@ -146,7 +147,8 @@ export class OwnerCalls {
     try {
       this.#context.checkWritable()
       const space = this.#storedSpace(operation.space)
-      if (refusals?.has(space) === true && operation.type === 'put') throw refusals.get(space)?.error
+      const refusal = operation.type === 'put' ? refusals?.(space, operation) : undefined
+      if (refusal !== undefined) throw refusal
       if (operation.type === 'put' && isPlain(space))
         return writer.put(space.id, operation.key, operation.value as Uint8Array, sync, operation.expiresAt ?? never)
       return spaces.write((batch, into) => {

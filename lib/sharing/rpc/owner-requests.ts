@@ -128,10 +128,18 @@ export class OwnerRequests<Sender> {
     if (!this.#isClosed) this.#senders.post(from, answer, bytes)
   }
 
+  // Only the runner of a migration may pass an index, and a batch does not know its sender.
+  #refusalsFor(from: Sender): Refusals | undefined {
+    const refusals = this.#senders.refusalsFor?.(from)
+    if ((this.#context.migrationRunner ?? from) === from) return refusals
+    return (space, written) =>
+      refusals?.(space, written) ?? (written === 'hash' ? undefined : space.derived?.refusalByFunctions(written))
+  }
+
   // Resolves when all calls of the message have begun.
   async #start(from: Sender, { id, calls, names }: Requests, bytes: Buffer): Promise<void> {
     const results = new Results()
-    const refusals = this.#senders.refusalsFor?.(from)
+    const refusals = this.#refusalsFor(from)
     let start = 0
     for (const [call, sync, end, isShrinking] of calls) {
       const payload = bytes.subarray(start, end)

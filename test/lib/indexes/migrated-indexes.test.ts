@@ -1,5 +1,5 @@
 // The steps of db.migrate beside indexes by function. The users have three shapes, and each function knows only one.
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Database, Migration } from '../../../lib/index.ts'
 import { open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
@@ -142,4 +142,74 @@ test('a call with nothing to do mends an index that has failed before the migrat
   await (await join(db.path)).migrate(stepsOf())
   expect(await db.migrate(stepsOf())).toEqual([])
   await expectIndexed(db, false, index)
+})
+
+describe.each(['shared', 'attach'])('the writes of another open with %s', (option) => {
+  async function opens(unique: boolean): Promise<{ db: Database; other: Database }> {
+    const path = await stored(unique)
+    const db = await open(path, { shared: option === 'shared' })
+    const other = await (option === 'shared' ? join(path) : open(path, { attach: true }))
+    onTestFinished(() => other.close().then(() => db.close()))
+    return { db, other }
+  }
+
+  async function expectRefused(db: Database, user: User, text: string): Promise<void> {
+    const users = usersOf(db)
+    const puts = [
+      () => users.put('twin', user),
+      () => users.batch([{ type: 'put', key: 'twin', value: user }]),
+      () => users.update('twin', () => user),
+      () => db.transaction((tx) => tx.space(users).put('twin', user))
+    ]
+    for (const put of puts) await expect(put(), String(put)).rejects.toThrow(text)
+  }
+
+  test('do not pass a unique index that is undeclared', async () => {
+    const { db, other } = await opens(true)
+    const run = async () => {
+      await expectRefused(other, { mail: 'u1' }, 'is not declared')
+      await Promise.all([other.put('elsewhere', 'value'), usersOf(other).del('u2')])
+      await usersOf(other).hash('fields').set('name', {})
+    }
+    await db.migrate([{ name: 'a', run }])
+  })
+
+  test.each([false, true])('do not pass an index that fails on them, unique: %s', async (unique) => {
+    const { db, other } = await opens(unique)
+    const index = usersOf(db).index('email', byMail, { unique })
+    await index.ready
+    const run = async () => {
+      await expectRefused(other, {}, "The index 'email' cannot take")
+      await usersOf(other).put('new', { mail: 'New' })
+      expect(await index.get('new')).toEqual({ mail: 'New' })
+    }
+    await db.migrate([{ name: 'a', run }])
+  })
+
+  test('do not pass a unique index that a step has passed', async () => {
+    const { db, other } = await opens(true)
+    const index = usersOf(db).index('email', byMail, { unique: true })
+    await index.ready
+    const run = async () => {
+      await usersOf(db).put('u0', {})
+      await expectRefused(other, { mail: 'u1' }, 'cannot check this write')
+      await usersOf(db).put('u0', { mail: 'U0' })
+    }
+    await db.migrate([{ name: 'a', run }])
+    await index.ready
+    await usersOf(other).put('new', { mail: 'New' })
+    expect(await index.count()).toBe(count + 1)
+  })
+})
+
+test.each([false, true])('close finishes a build that follows the steps, shared: %s', async (shared) => {
+  for (const isEarly of [false, true]) {
+    const db = await open(await stored(false), { shared })
+    if (isEarly) usersOf(db).index('email', byContact)
+    await db.migrate(stepsOf())
+    if (!isEarly) usersOf(db).index('email', byContact)
+    await db.close()
+    await using reader = await open(db.path, { readOnly: true })
+    expect(await usersOf(reader).index('email', byContact).count()).toBe(count)
+  }
 })
