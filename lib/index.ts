@@ -48,7 +48,6 @@ export type {
   SortedSet,
   SortedSetAddOptions,
   SortedSetCombineOptions,
-  SortedSetDeletion,
   SortedSetRange,
   SortedSetSelection
 } from './collections/api/sorted-set.ts'
@@ -96,7 +95,7 @@ export type {
   WriteOptions
 } from './database/space-options.ts'
 export type { Transaction } from './database/transaction.ts'
-export type { DeletionRange, RangeOptions } from './engine/read/bounds.ts'
+export type { RangeOptions } from './engine/read/bounds.ts'
 export type { Iterator } from './engine/read/items.ts'
 export type { CollectionsOption, IteratorOptions } from './engine/read/iterator.ts'
 export type { Snapshot } from './engine/read/snapshot.ts'

@@ -75,7 +75,7 @@ type Names<Types, Type> = {
       : never
 }[keyof Types]
 type Needed<Name extends string, Type, Default, Encoding> = [Type] extends [Default]
-  ? { readonly [Option in Name]?: Encoding | undefined }
+  ? { readonly [Option in Name]?: Encoding }
   : { readonly [Option in Name]: Encoding }
 /**
  * The encoding options for the given types of keys and values. An option may be left out if the default encoding fits

@@ -2,7 +2,7 @@
 
 import type { CallEncodings, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import type { RangeKey } from '../bytes/input.ts'
-import type { DeletionRange, RangeOptions } from '../engine/read/bounds.ts'
+import type { RangeOptions } from '../engine/read/bounds.ts'
 import type { CollectionsOption } from '../engine/read/iterator.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { ExpiryOptions } from '../engine/write/expiry.ts'
@@ -82,9 +82,9 @@ export interface Decided<Key, Value, Result> {
 }
 
 /** Options of `clear`. */
-export interface ClearOptions<Key, AskedKey extends KeyEncoding = never> extends DeletionRange<Key> {
+export interface ClearOptions<Key, AskedKey extends KeyEncoding = never> extends RangeOptions<Key> {
   /** Removes at most this many entries: the first ones of the range. -1 or Infinity: all. */
-  readonly limit?: number
+  readonly limit?: number | undefined
   /** With `limit`: removes the last entries of the range instead of the first ones. */
   readonly reverse?: boolean | undefined
   /** true: resolves only when the write is on disk, whatever the durability of the database. */

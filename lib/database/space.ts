@@ -19,7 +19,7 @@ import { Collections } from '../collections/calls/collections.ts'
 import { keyExpiryOf } from '../collections/structures/field-expiry/trailer.ts'
 import type { Components } from '../components/components.ts'
 import { everySpace } from '../engine/compaction/manual.ts'
-import type { Bounds, DeletionRange, RangeOptions } from '../engine/read/bounds.ts'
+import type { Bounds, RangeOptions } from '../engine/read/bounds.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
 import type { Iterator } from '../engine/read/items.ts'
 import type { CollectionsOption, EntryIterator, IteratorOptions } from '../engine/read/iterator.ts'
@@ -628,7 +628,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * `prefix`, and refuses one that is undefined. An empty `prefix` matches every key.
    */
   deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
-    range: DeletionRange<RangeKey<KeyOf<AskedKey, Key>>>,
+    range: RangeOptions<RangeKey<KeyOf<AskedKey, Key>>>,
     options?: WriteOptions<AskedKey, ValueEncoding>,
     ...further: []
   ): Promise<void> {

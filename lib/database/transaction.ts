@@ -29,7 +29,7 @@ import type { Update } from '../collections/calls/transaction-calls.ts'
 import { keyExpiryOf } from '../collections/structures/field-expiry/trailer.ts'
 import { isPaged } from '../collections/structures/head.ts'
 import type { Components } from '../components/components.ts'
-import { boundsToDelete, type DeletionRange, type RangeOptions } from '../engine/read/bounds.ts'
+import { boundsToDelete, type RangeOptions } from '../engine/read/bounds.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
 import type { CollectionsOption, IteratorOptions } from '../engine/read/iterator.ts'
 import { checkAddend, incremented, touched } from '../engine/write/conditional.ts'
@@ -210,7 +210,7 @@ export class Transaction<Key = string, Value = Unstated, Indexes = AnyIndexes> e
 
   /** Removes all keys of a range when the transaction commits. `{}` is the whole space, and any other range needs a bound. */
   deleteRange<AskedKey extends KeyEncoding = KeyEncoding>(
-    range: DeletionRange<RangeKey<KeyOf<AskedKey, Key>>>,
+    range: RangeOptions<RangeKey<KeyOf<AskedKey, Key>>>,
     options?: CallEncodings<AskedKey, ValueEncoding>,
     ...further: []
   ): void {

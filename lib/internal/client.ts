@@ -29,7 +29,6 @@ export {
   SortedSet,
   type SortedSetAddOptions,
   type SortedSetCombineOptions,
-  type SortedSetDeletion,
   type SortedSetRange,
   type SortedSetSelection
 } from '../collections/api/sorted-set.ts'

@@ -157,9 +157,9 @@ export interface OpenOptions<
    * Type of the keys: 'utf8', 'buffer', 'view', 'ordered' or a codec. Keys are sorted by their encoded bytes.
    * Default 'utf8'.
    */
-  readonly keyEncoding?: AskedKey | undefined
+  readonly keyEncoding?: AskedKey
   /** Type of the values: 'utf8', 'json', 'buffer', 'view', 'msgpack' or a codec. Default 'utf8'. */
-  readonly valueEncoding?: AskedValue | undefined
+  readonly valueEncoding?: AskedValue
   /**
    * Opens the database for reading only, also while another process writes to it. Reads show the state at `open`, or at
    * the last `refresh`. Default false.

@@ -5,11 +5,11 @@ import type { CallOptions } from './call.ts'
 import type { Send } from './decide.ts'
 import { ClientError, invalid, worstOf } from './errors.ts'
 import { pageEntriesMax, pageOf } from './pages.ts'
-import { boundsOf, type DeletionRange } from './ranges.ts'
+import { boundsOf, type RangeOptions } from './ranges.ts'
 
-export interface ClearOptions<Key> extends DeletionRange<Key>, CallOptions {
+export interface ClearOptions<Key> extends RangeOptions<Key>, CallOptions {
   /** Deletes at most this many keys: the first ones of the range. -1 or Infinity: all. */
-  readonly limit?: number
+  readonly limit?: number | undefined
   /** With `limit`: deletes the last keys of the range instead. */
   readonly reverse?: boolean | undefined
   /** Resolve only when the write is on disk, whatever the durability of the server. */

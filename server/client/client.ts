@@ -86,7 +86,7 @@ import {
 } from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
 import { entriesIn, type PagedRange, type PageEntry, RangeCounts, rangeIterator } from './pages.ts'
-import { type DeletionRange, type RangeIterator, type RangeOptions, rangeOf } from './ranges.ts'
+import { type RangeIterator, type RangeOptions, rangeOf } from './ranges.ts'
 import { Router } from './router.ts'
 import { type Update, UpdateRounds } from './update-round.ts'
 import { Updates } from './updates.ts'
@@ -345,7 +345,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /** Deletes all keys of a range in one small write, however many there are. At least one bound is required. */
   async deleteRange<K extends KeyEncoding = KeyEncoding>(
-    range: DeletionRange<KeyIn<K, Key>>,
+    range: RangeOptions<KeyIn<K, Key>>,
     options?: WriteOptions & CallEncodings<K>,
     ...further: []
   ): Promise<void> {

@@ -55,7 +55,6 @@ export type {
   SortedSet,
   SortedSetAddOptions,
   SortedSetCombineOptions,
-  SortedSetDeletion,
   SortedSetRange,
   SortedSetSelection,
   Stream,
@@ -95,5 +94,5 @@ export type { Index } from './indexes/remote-index.ts'
 export type { IndexDeclarations, IndexReadOptions, Query } from './indexes/types.ts'
 export type { Condition, ExpiryOptions, Operation } from './operations.ts'
 export type { ClientOptions } from './options.ts'
-export type { DeletionRange, RangeOptions } from './ranges.ts'
+export type { RangeOptions } from './ranges.ts'
 export { ClientStore } from './store.ts'

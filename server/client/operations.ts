@@ -15,7 +15,7 @@ import {
   type ValueOf
 } from './encoding.ts'
 import { invalid } from './errors.ts'
-import { boundsOf, type DeletionRange, rangeOf } from './ranges.ts'
+import { boundsOf, type RangeOptions, rangeOf } from './ranges.ts'
 
 export interface ExpiryOptions {
   /** Lifetime of the entry in milliseconds, from the moment when the server executes the write. */
@@ -27,7 +27,7 @@ export interface ExpiryOptions {
 export type Operation<Key, Value> =
   | ({ readonly type: 'put'; readonly key: Input<Key>; readonly value: Input<Value> } & ExpiryOptions)
   | { readonly type: 'del'; readonly key: Input<Key> }
-  | { readonly type: 'deleteRange'; readonly range: DeletionRange<Key> }
+  | { readonly type: 'deleteRange'; readonly range: RangeOptions<Key> }
 
 /** The condition of a conditional write: the entry is absent, has this sequence, or has this value. */
 export type Condition<Value> =

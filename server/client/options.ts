@@ -43,9 +43,9 @@ export interface ClientOptions<K extends KeyEncoding = 'utf8', V extends ValueEn
   /** Number of connections. Default: 2. */
   readonly poolSize?: number | undefined
   /** Type of keys: 'utf8' for strings (the default) or 'buffer'. */
-  readonly keyEncoding?: K | undefined
+  readonly keyEncoding?: K
   /** Type of values: 'utf8' for strings (the default), 'json' or 'buffer'. */
-  readonly valueEncoding?: V | undefined
+  readonly valueEncoding?: V
   /** Time limit of a call in milliseconds, including the time to connect. Each call can set its own. Default: 30 000. */
   readonly timeoutMs?: number | undefined
   /**

@@ -18,9 +18,6 @@ export interface RangeOptions<Key> {
   readonly prefix?: Input<Key> | undefined
 }
 
-/** The range of a deletion. No bound may be undefined, because `{ prefix: tenant }` would then select all keys. */
-export type DeletionRange<Key> = { readonly [Bound in keyof RangeOptions<Key>]?: Input<Key> }
-
 /**
  * The range in bytes; undefined if it cannot contain any key.
  * @internal

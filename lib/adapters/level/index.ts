@@ -18,11 +18,11 @@ import {
   type Checkpoint,
   type CheckpointOptions,
   type Database,
-  type DeletionRange,
   destroy,
   type ExpiryOptions,
   type OpenOptions,
   open,
+  type RangeOptions,
   type Repair,
   repair
 } from '../../index.ts'
@@ -215,7 +215,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
 
   /** `clear` for a range that must have a bound, so that a forgotten bound cannot remove everything. */
   async deleteRange<K = Key>(
-    range: Omit<DeletionRange<K>, 'prefix'>,
+    range: Omit<RangeOptions<K>, 'prefix'>,
     options?: AbstractDelOptions<K> & SyncOption
   ): Promise<void> {
     const advice = 'clear() removes everything.'

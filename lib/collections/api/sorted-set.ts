@@ -33,13 +33,6 @@ export interface SortedSetSelection<Member> {
   readonly member?: Between<Input<Member>> | undefined
 }
 
-/** The selection of `deleteRange` of a sorted set. No bound may be undefined. */
-export interface SortedSetDeletion<Member> {
-  readonly rank?: { readonly start?: number; readonly end?: number } | undefined
-  readonly score?: { readonly [Bound in keyof Between<number>]?: number } | undefined
-  readonly member?: { readonly [Bound in keyof Between<Member>]?: Input<Member> } | undefined
-}
-
 /** Options of `range`, and of the iterators of a sorted set. */
 export interface SortedSetRange<Member> extends SortedSetSelection<Member>, CollectionReadOptions {
   /** true: from the highest score to the lowest. Ranks count in this direction, too. */
@@ -163,7 +156,7 @@ export class SortedSet<Member = string> {
   }
 
   /** Removes the members that `rank`, `score` or `member` selects. Resolves to their number. */
-  async deleteRange(options: SortedSetDeletion<Member> & CollectionWriteOptions, ...further: []): Promise<number> {
+  async deleteRange(options: SortedSetSelection<Member> & CollectionWriteOptions, ...further: []): Promise<number> {
     this.#handle.checkFurther(further)
     const by = selectors.find((name) => isObject(options?.[name]))
     if (by === undefined)

@@ -19,9 +19,6 @@ export interface RangeOptions<Key> {
   readonly prefix?: Key | undefined
 }
 
-/** The range of a deletion. No bound may be undefined, because `{ prefix: tenant }` would then select all keys. */
-export type DeletionRange<Key> = { readonly [Bound in keyof RangeOptions<Key>]?: Key }
-
 /** @internal */
 export type { Bounds }
 

@@ -3,7 +3,7 @@
 
 import type { carried, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../../bytes/encodings.ts'
 import type { Input, RangeKey } from '../../bytes/input.ts'
-import type { DeletionRange } from '../read/bounds.ts'
+import type { RangeOptions } from '../read/bounds.ts'
 import type { ExpiryOptions } from './expiry.ts'
 
 /** A Space or Database, with the types of its keys and values. */
@@ -33,7 +33,7 @@ export interface AnyDel extends Destination {
 
 export interface AnyDeleteRange extends Destination {
   readonly type: 'deleteRange'
-  readonly range: DeletionRange<unknown>
+  readonly range: RangeOptions<unknown>
 }
 
 /** An operation of a batch, in any space and with any encodings. */
@@ -46,7 +46,7 @@ export type KeyOperation<Key, Value> =
 
 /** An operation in the space on which `batch` is called. */
 export type BatchOperation<Key, Value> =
-  KeyOperation<Key, Value> | { readonly type: 'deleteRange'; readonly range: DeletionRange<RangeKey<Key>> }
+  KeyOperation<Key, Value> | { readonly type: 'deleteRange'; readonly range: RangeOptions<RangeKey<Key>> }
 
 type AskedKey<Operation> = Operation extends { readonly keyEncoding: infer Asked extends KeyEncoding } ? Asked : never
 type AskedValue<Operation> = Operation extends { readonly valueEncoding: infer Asked extends ValueEncoding }
@@ -58,7 +58,7 @@ type CheckedIn<Operation, Key, Value> = Operation extends { readonly type: 'del'
   : Operation extends { readonly type: 'deleteRange' }
     ? Destination & {
         readonly type: 'deleteRange'
-        readonly range: DeletionRange<RangeKey<KeyOf<AskedKey<Operation>, Key>>>
+        readonly range: RangeOptions<RangeKey<KeyOf<AskedKey<Operation>, Key>>>
       }
     : Destination &
         ExpiryOptions & {

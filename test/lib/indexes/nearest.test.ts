@@ -21,7 +21,7 @@ const origin = { index: 'v', vector: [0, 0] }
 const shown = (found: Neighbour<string, unknown>[]): string[] => found.map(([key, , distance]) => `${key} ${distance}`)
 
 async function opened(options: OpenOptions<'utf8', 'json'> = {}, path = scratch()): Promise<Notes> {
-  const db = await open<string, Note>(path, { durability: 'os', ...options, valueEncoding: 'json' })
+  const db = await open<string, Note>(path, { valueEncoding: 'json', durability: 'os', ...options })
   onTestFinished(() => db.close())
   return db
 }

@@ -15,7 +15,7 @@ export const keyOf = (i: number): string => `k${String(i).padStart(5, '0')}`
 export const keysOf = (entries: readonly [string, unknown][]): string[] => entries.map(([key]) => key)
 
 export const openUsers = (path: string, options: OpenOptions<'utf8', 'json'> = {}): Promise<Users> =>
-  open<string, User>(path, { durability: 'os', ...options, valueEncoding: 'json' })
+  open<string, User>(path, { valueEncoding: 'json', durability: 'os', ...options })
 
 /** A database in which the entry keyOf(i) has the email u<i> and was born in i % 10. */
 export async function users(count: number, options: OpenOptions<'utf8', 'json'> = {}): Promise<Users> {

@@ -1,8 +1,22 @@
 // An option that is undefined counts as left out. The lint checks these calls with exactOptionalPropertyTypes, so the types
-// have to accept what the calls accept, and to refuse what they refuse.
+// have to accept them. The encodings of `open` and `connect` are left out, because they decide the types of the result.
 import { expect, test } from 'vitest'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
-import { destroy, open, pruneBackups, repair, resetTime, restore, verify, verifyBackup } from '../../../lib/index.ts'
+import {
+  destroy,
+  type IteratorOptions,
+  type OpenOptions,
+  open,
+  pruneBackups,
+  type RangeOptions,
+  repair,
+  resetTime,
+  restore,
+  type SortedSetSelection,
+  verify,
+  verifyBackup
+} from '../../../lib/index.ts'
+import { Client, type ClientOptions, type RangeOptions as ClientRange } from '../../../server/client/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { opened, served } from '../start/support.ts'
 
@@ -46,7 +60,7 @@ test('the calls of a client', async () => {
   const server = await served({ temporary: true, config: { auth: { password: 'a long password' } } })
   const client = await server.client({
     ...unset('user', 'password', 'connectTimeoutMs', 'reconnect', 'queueBytesMax', 'valueBytesMax'),
-    ...unset('readFrom', 'exactlyOnce', 'name', 'poolSize', 'keyEncoding', 'timeoutMs', 'silenceMs', 'windowBytes'),
+    ...unset('readFrom', 'exactlyOnce', 'name', 'poolSize', 'timeoutMs', 'silenceMs', 'windowBytes'),
     valueEncoding: 'json'
   })
   await client.put('a', { n: 1 }, put)
@@ -85,7 +99,6 @@ test('open, serve, copies and repairs', async () => {
     ...unset('tableBytes', 'compression', 'largeValueBytes', 'historyBytes', 'logExpiries', 'readThreads', 'readOnly'),
     ...unset('lock', 'attach', 'shared', 'ownerTimeoutMs', 'lockTimeoutMs', 'createIfMissing', 'errorIfExists'),
     ...unset('logger', 'events', 'clock', 'archive'),
-    ...encodings,
     limits: unset('diskReserveBytes', 'snapshotAgeMaxMs', 'checkedEntriesMax', 'openFilesMax')
   }
   const [path, backups] = [scratch(), scratch()]
@@ -108,26 +121,46 @@ test('open, serve, copies and repairs', async () => {
   expect(await (await server.client()).get('a')).toBe('text')
 })
 
-test('neither the types nor the calls accept an undefined that would widen a deletion or a lookup', async () => {
+test('a range serves reads and deletions, and spread options keep an encoding', async () => {
+  const options: OpenOptions<'utf8', 'json'> = { durability: 'os' }
+  await using db = await open<{ n: number }>({ valueEncoding: 'json', ...options, temporary: true })
+  const { port } = await served({ db, port: 0 })
+  expect(port).toBeGreaterThan(0)
+  const given: ClientOptions<'utf8', 'json'> = { port }
+  await using client = await Client.connect<string, { n: number }>({ valueEncoding: 'json', ...given })
+  const [local, remote]: [RangeOptions<string>, ClientRange<string>] = [{ prefix: 'a' }, { prefix: 'a' }]
+  const some: IteratorOptions<string> = { prefix: 'a', limit: 1 }
+  const deletions = [
+    () => db.clear(local),
+    () => db.clear(some),
+    () => db.deleteRange(local),
+    () => db.batch([{ type: 'deleteRange', range: local }]),
+    () => db.transaction((tx) => tx.deleteRange(local)),
+    () => client.clear(remote),
+    () => client.deleteRange(remote)
+  ]
+  for (const deletion of deletions) {
+    await client.put('a', { n: 1 })
+    expect(await db.get('a')).toEqual({ n: 1 })
+    await deletion()
+    expect(await db.count(local), String(deletion)).toBe(0)
+  }
+  const selection: SortedSetSelection<string> = { score: { lt: 2 } }
+  expect(await db.sortedSet('z').deleteRange(selection)).toBe(0)
+})
+
+test('no call accepts an undefined that would widen a deletion or a lookup', async () => {
   const db = await opened<unknown>({ valueEncoding: 'json' })
   const client = await (await served({ db })).client()
   await db.index('n', 'n').ready
   const refused: (() => Promise<unknown>)[] = [
-    // @ts-expect-error
     () => db.clear({ prefix: undefined }),
-    // @ts-expect-error
     () => db.clear({ limit: undefined }),
-    // @ts-expect-error
     () => db.deleteRange({ gte: 'a', lt: undefined }),
-    // @ts-expect-error
     () => db.batch([{ type: 'deleteRange', range: { gte: 'a', lt: undefined } }]),
-    // @ts-expect-error
     () => db.transaction((tx) => tx.deleteRange({ gte: 'a', lt: undefined })),
-    // @ts-expect-error
     () => client.clear({ prefix: undefined }),
-    // @ts-expect-error
     () => client.deleteRange({ gte: 'a', lt: undefined }),
-    // @ts-expect-error
     () => db.sortedSet('z').deleteRange({ score: { lt: undefined } }),
     // @ts-expect-error
     () => db.list('l').delete('v', { limit: undefined }),

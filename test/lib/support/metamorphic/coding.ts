@@ -1,6 +1,6 @@
 // Converts the keys and values of metamorphic programs to the encodings of a database, and back: strings, Buffers or
 // plain Uint8Arrays.
-import type { DeletionRange, IteratorOptions, OpenOptions } from '../../../../lib/index.ts'
+import type { IteratorOptions, OpenOptions, RangeOptions } from '../../../../lib/index.ts'
 import { itemText, valueText } from './answers.ts'
 import type { Bytes } from './database.ts'
 import { expand, type Range } from './keys.ts'
@@ -34,11 +34,11 @@ export class Coding {
     return itemText(mode, this.text(key), this.valueText(value))
   }
 
-  range(range: Range): DeletionRange<Bytes> {
+  range(range: Range): RangeOptions<Bytes> {
     return Object.fromEntries(Object.entries(range).map(([bound, key]: [string, string]) => [bound, this.key(key)]))
   }
 
-  scan({ range, reverse, limit }: Scan): IteratorOptions<Bytes> & DeletionRange<Bytes> {
+  scan({ range, reverse, limit }: Scan): IteratorOptions<Bytes> & RangeOptions<Bytes> {
     return { ...this.range(range), ...(reverse === true ? { reverse } : {}), ...(limit === undefined ? {} : { limit }) }
   }
 }
