@@ -102,8 +102,8 @@ export type OptionsFor<Options> = Record<never, never> extends Options ? [option
 
 /** The encodings of keys and values. If a call leaves them out, it uses those of its space. */
 export interface CallEncodings<AskedKey extends KeyEncoding = never, AskedValue extends ValueEncoding = never> {
-  readonly keyEncoding?: AskedKey | undefined
-  readonly valueEncoding?: AskedValue | undefined
+  readonly keyEncoding?: AskedKey
+  readonly valueEncoding?: AskedValue
 }
 
 /** @internal */

@@ -89,7 +89,7 @@ export interface ClearOptions<Key, AskedKey extends KeyEncoding = never> extends
   readonly reverse?: boolean | undefined
   /** true: resolves only when the write is on disk, whatever the durability of the database. */
   readonly sync?: boolean | undefined
-  readonly keyEncoding?: AskedKey | undefined
+  readonly keyEncoding?: AskedKey
 }
 
 /** Options of `count`. */
@@ -98,7 +98,7 @@ export interface CountOptions<Key, AskedKey extends KeyEncoding = never> extends
   readonly snapshot?: Snapshot | undefined
   /** Aborting this signal makes the call reject with VARVE_ABORTED. */
   readonly signal?: AbortSignal | undefined
-  readonly keyEncoding?: AskedKey | undefined
+  readonly keyEncoding?: AskedKey
 }
 
 /** Options of `first` and `last`. */
@@ -123,7 +123,7 @@ export type CountIn<Key, Value, Indexes, AskedKey extends KeyEncoding, AskedValu
   AskedKey
 > &
   Conditions<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, Indexes> & {
-    readonly valueEncoding?: AskedValue | undefined
+    readonly valueEncoding?: AskedValue
   }
 
 /** @internal */

@@ -5,8 +5,8 @@ import { invalid } from './errors.ts'
 
 /** The encodings of one call or operation. Default: those of the client. */
 export interface CallEncodings<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding> {
-  readonly keyEncoding?: K | undefined
-  readonly valueEncoding?: V | undefined
+  readonly keyEncoding?: K
+  readonly valueEncoding?: V
 }
 
 /** The type of the keys of a call; `Otherwise` if it names no encoding. */

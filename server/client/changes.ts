@@ -56,8 +56,8 @@ export interface ChangesOptions<Key, K extends KeyEncoding = never, V extends Va
    */
   readonly since?: number | 'start' | 'now' | (string & {}) | undefined
   /** The encodings of this feed. Default: those of the client. */
-  readonly keyEncoding?: K | undefined
-  readonly valueEncoding?: V | undefined
+  readonly keyEncoding?: K
+  readonly valueEncoding?: V
   /** false: the feed ends after the last write before the call, instead of waiting for further ones. */
   readonly follow?: boolean | undefined
   /** false: leaves out the changes of the type 'collection'. Default: true. */

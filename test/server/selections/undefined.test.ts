@@ -1,8 +1,9 @@
 // An option that is undefined counts as left out. The lint checks these calls with exactOptionalPropertyTypes, so the types
-// have to accept them. The encodings of `open` and `connect` are left out, because they decide the types of the result.
+// have to accept them. `keyEncoding` and `valueEncoding` are the exception, because they decide the types of results.
 import { expect, test } from 'vitest'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import {
+  type CallEncodings,
   destroy,
   type IteratorOptions,
   type OpenOptions,
@@ -25,17 +26,16 @@ const unset = <const Names extends readonly string[]>(...names: Names) =>
 
 const between = unset('gt', 'gte', 'lt', 'lte')
 const range = { ...between, prefix: undefined }
-const encodings = unset('keyEncoding', 'valueEncoding')
-const read = { ...encodings, ...unset('snapshot', 'signal', 'timeoutMs') }
+const read = unset('snapshot', 'signal', 'timeoutMs')
 const scan = { ...range, ...read, ...unset('reverse', 'limit', 'keys', 'values', 'fillCache', 'collections') }
-const put = { ...encodings, ...unset('ttl', 'expiresAt', 'sync', 'signal', 'timeoutMs') }
+const put = unset('ttl', 'expiresAt', 'sync', 'signal', 'timeoutMs')
 const query = { ...read, ...unset('where', 'range', 'filter', 'orderBy', 'nearest', 'cursor', 'reverse', 'limit') }
 const indexed = unset('unique', 'version', 'hashes', 'numeric', 'nulls', 'vector', 'onProgress')
 const entries = [['a', { n: 1 }]]
 
 test('the calls of a database', async () => {
   const db = await opened<unknown>({ valueEncoding: 'json' })
-  const space = db.space('other', { ...encodings, ...unset('compression', 'maxBytes') })
+  const space = db.space('other', unset('compression', 'maxBytes'))
   await space.put('a', { n: 0 }, put)
   await space.batch([{ type: 'put', key: 'a', value: { n: 1 }, space: undefined, ...put }], { sync: undefined })
   expect(await space.decide(['a'], () => ({ operations: undefined, result: 1 }))).toBe(1)
@@ -124,6 +124,9 @@ test('open, serve, copies and repairs', async () => {
 test('a range serves reads and deletions, and spread options keep an encoding', async () => {
   const options: OpenOptions<'utf8', 'json'> = { durability: 'os' }
   await using db = await open<{ n: number }>({ valueEncoding: 'json', ...options, temporary: true })
+  const encodings: CallEncodings<'utf8', 'json'> = { valueEncoding: 'json' }
+  await using other = await open(scratch(), encodings)
+  await other.space<number>('numbers', { valueEncoding: 'json', ...encodings }).put('a', 1)
   const { port } = await served({ db, port: 0 })
   expect(port).toBeGreaterThan(0)
   const given: ClientOptions<'utf8', 'json'> = { port }
