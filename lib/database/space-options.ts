@@ -2,7 +2,7 @@
 
 import type { CallEncodings, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import type { RangeKey } from '../bytes/input.ts'
-import type { DeletionRange, RangeOptions } from '../engine/read/bounds.ts'
+import type { RangeOptions } from '../engine/read/bounds.ts'
 import type { CollectionsOption } from '../engine/read/iterator.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { ExpiryOptions } from '../engine/write/expiry.ts'
@@ -82,14 +82,14 @@ export interface Decided<Key, Value, Result> {
 }
 
 /** Options of `clear`. */
-export interface ClearOptions<Key, AskedKey extends KeyEncoding = never> extends DeletionRange<Key> {
+export interface ClearOptions<Key, AskedKey extends KeyEncoding = never> extends RangeOptions<Key> {
   /** Removes at most this many entries: the first ones of the range. -1 or Infinity: all. */
-  readonly limit?: number
+  readonly limit?: number | undefined
   /** With `limit`: removes the last entries of the range instead of the first ones. */
   readonly reverse?: boolean | undefined
   /** true: resolves only when the write is on disk, whatever the durability of the database. */
   readonly sync?: boolean | undefined
-  readonly keyEncoding?: AskedKey | undefined
+  readonly keyEncoding?: AskedKey
 }
 
 /** Options of `count`. */
@@ -98,7 +98,7 @@ export interface CountOptions<Key, AskedKey extends KeyEncoding = never> extends
   readonly snapshot?: Snapshot | undefined
   /** Aborting this signal makes the call reject with VARVE_ABORTED. */
   readonly signal?: AbortSignal | undefined
-  readonly keyEncoding?: AskedKey | undefined
+  readonly keyEncoding?: AskedKey
 }
 
 /** Options of `first` and `last`. */
@@ -123,7 +123,7 @@ export type CountIn<Key, Value, Indexes, AskedKey extends KeyEncoding, AskedValu
   AskedKey
 > &
   Conditions<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, Indexes> & {
-    readonly valueEncoding?: AskedValue | undefined
+    readonly valueEncoding?: AskedValue
   }
 
 /** @internal */
