@@ -63,6 +63,32 @@ export interface Page {
 /** @see Source.getMany */
 export type Entries = readonly (Entry | undefined | null)[]
 
+/** The bytes of a value. For a text encoding, ASCII may be a string instead. */
+export type Stored = Buffer | string
+
+/**
+ * An entry of an index, or a key of the documents. `key` is the key of the document to which an index entry refers, and
+ * is otherwise empty. `ahead` is the value of that document, if it was read ahead.
+ */
+export type IndexEntry = readonly [storedKey: string, key: string, ahead?: Stored | undefined]
+
+/** @see Source.pageAhead */
+export interface AheadRequest {
+  /** The range of the index entries, as latin1 text. */
+  readonly span: { readonly start: string; readonly end: string | undefined }
+  readonly reverse: boolean
+  /** The most entries to read. */
+  readonly limit: number
+  /** Whether ASCII values are returned as strings. */
+  readonly asText: boolean
+}
+
+export interface AheadPage {
+  readonly entries: readonly IndexEntry[]
+  /** Whether the range ends with this page. Only then may it be empty. */
+  readonly isLast: boolean
+}
+
 /** The vectors within a distance of one. A vector is the bytes of its 32-bit floats. */
 export interface Neighbourhood {
   readonly metric: 'cosine' | 'l2' | 'ip'
@@ -137,6 +163,12 @@ export interface Source {
    */
   getMany?(space: number, keys: KeyList): Entries | undefined
   page(space: number, range: PageRange, limits: PageLimits): Page
+  /**
+   * Reads a page of the entries of an index, and looks up their values as keys of `documents`. It returns the short, plain
+   * values that are in memory and have not expired by `nowMs`, and leaves the others to `get`. Undefined if only `page`
+   * can read the entries. @internal
+   */
+  pageAhead?(index: number, documents: number, request: AheadRequest): AheadPage | undefined
   /** The number of keys, with those of collections. It may read far fewer of them than pages would. REQUIRES: a snapshot. */
   count?(space: number, range: Range): Promise<number>
   /** `count` at once, which stops above `keysMax`. Undefined if only pages can tell, as when it needs the disk. */

@@ -61,6 +61,8 @@ export { sizeText } from '../base/size-text.ts'
 export { allocateKey, allocatorOf, ownCopy, SlabBuffer } from '../base/slab-buffer.ts'
 export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter } from '../base/slices.ts'
 export {
+  type AheadPage,
+  type AheadRequest,
   atOnce,
   CacheMiss,
   DiskMiss,

@@ -89,7 +89,7 @@ const rules = [
   ['load', /^lib\/(engine\/load\/|database\/load$)/],
   // The client checks declarations without the addon.
   ['declarations', /^lib\/indexes\/model\/(conditions|declaration|page-cursors|vector)$/],
-  ['indexes', /^lib\/indexes\//],
+  ['indexes', /^lib\/(indexes\/|engine\/read\/index-page$)/],
   ['sources', /^lib\/(changes\/key-counts|database\/(crash-guard-of|limited-clear|served-indexes|shared-handle))$/],
   ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(bitmap-scan|counted-ranges|neighbours|visit))$/],
   ['feeds', /^lib\/(changes\/|engine\/log\/entry$)/],

@@ -2,14 +2,14 @@
 // the result, and only when needed: an entry that is not selected need not fit the encodings of the call.
 
 import { bytesOf, isAscii } from '../../base/key-text.ts'
-import type { Steps } from '../../base/source.ts'
+import type { Steps, Stored } from '../../base/source.ts'
 import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
 import { type Encodings, valueEncodingOf } from '../../bytes/encodings.ts'
 import { decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
 import { utf8Of } from '../../bytes/text.ts'
 import type { Definition } from '../model/definition.ts'
 import { type Document, type HashDocument, jsonOf } from '../model/document.ts'
-import { fetched, type QueryReader, type Stored } from '../query/reader.ts'
+import { fetched, type QueryReader } from '../query/reader.ts'
 
 export type Decoded = [key: unknown, value: unknown]
 

@@ -5,9 +5,20 @@ import { checkSignal } from '../../base/abort.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { encodedKeyHash } from '../../base/hash.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
-import { CacheMiss, type Entry, type LogMark, type Source, type Steps, type WrittenKeys } from '../../base/source.ts'
+import {
+  type AheadPage,
+  type AheadRequest,
+  CacheMiss,
+  type Entry,
+  type LogMark,
+  type Source,
+  type Steps,
+  type Stored,
+  type WrittenKeys
+} from '../../base/source.ts'
 import { runSteps } from '../../base/steps.ts'
 import { type Encodings, valueEncodingOf } from '../../bytes/encodings.ts'
+import { readIndexPage } from '../../engine/read/index-page.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { RangeCheck } from '../../engine/write/checks.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
@@ -31,14 +42,13 @@ import {
   type Extent,
   fetched,
   type IndexPage,
+  indexPageOf,
   type PageRequest,
-  type QueryReader,
-  type Stored
+  type QueryReader
 } from '../query/reader.ts'
 import { entriesOfDocument } from '../write/entries.ts'
 import { keysWrittenByOwner } from './owner-writes.ts'
 import { QueryReads } from './query-reads.ts'
-import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
 import { type Decoded, decodeHash, ReadEntry } from './read-entry.ts'
 import { TrackedScan } from './tracked-scan.ts'
 
@@ -63,6 +73,7 @@ interface ReaderOptions {
 export const theRead = 'The read'
 
 const firstPageEntries = 16
+const aheadEntriesMax = 64
 /** The cost of a page in point reads. With this weight, the clock is read before each one. */
 const pageWeight = 16
 
@@ -206,7 +217,7 @@ export class LocalReader implements QueryReader {
   }
 
   *page(request: PageRequest): Steps<IndexPage> {
-    const { store, snapshot } = this
+    const { store } = this
     const { index, span, reverse } = request
     let limit = Math.max(firstPageEntries, request.limit)
     this.check()
@@ -219,13 +230,24 @@ export class LocalReader implements QueryReader {
       this.checkIndexes()
       limit = Math.min(aheadEntriesMax, request.limit)
       const asText = this.#encodings.valueEncoding.isText
-      const page = pageAhead(index as LiveIndex, { span, reverse, snapshot, limit, asText })
-      if (page !== undefined) return page
+      const page = this.#pageAhead(index, { span, reverse, limit, asText })
+      if (page !== undefined) return indexPageOf(page, request)
     }
     const entries = yield* awaited(store.page(this.#scanOf(request, reverse), limit))
     this.checkIndexes()
     const last = entries[limit - 1]
     return { entries, rest: last && beyond(span, last[0], reverse) }
+  }
+
+  #pageAhead({ record }: StoredIndex, request: AheadRequest): AheadPage | undefined {
+    const { snapshot } = this
+    const { slabs } = this.store.context
+    const engine = snapshot.engine ?? this.store.context.engine
+    const sequence = snapshot.check()
+    return readIndexPage(
+      { engine, index: record.id, space: record.spaceId, sequence, nowMs: snapshot.timeMs, slabs },
+      request
+    )
   }
 
   #scanOf({ index, span }: Extent, reverse: boolean): Scan {

@@ -6,7 +6,7 @@ import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { encodedKeyHash } from '../../base/hash.ts'
 import { checkOptions, isOptions, withInherited } from '../../base/known-options.ts'
-import type { Steps } from '../../base/source.ts'
+import type { Steps, Stored } from '../../base/source.ts'
 import {
   type CallEncodings,
   encodingsOf,
@@ -30,7 +30,7 @@ import { ExactScan } from '../query/exact-scan.ts'
 import { mayLack } from '../query/lacked.ts'
 import { readNames } from '../query/options.ts'
 import { Condition, type IndexPosition, rangeNames } from '../query/query.ts'
-import { fetched, type Stored } from '../query/reader.ts'
+import { fetched } from '../query/reader.ts'
 import { runQuery } from '../query/run.ts'
 import type { LiveIndex } from './live-index.ts'
 import { countMatches, decodeAll } from './queries.ts'

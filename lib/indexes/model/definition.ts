@@ -75,8 +75,8 @@ export class Definition implements Coverage {
   readonly problemOf: (document: Document) => FieldProblem | undefined = () => undefined
   readonly #schema: Coverage | undefined
   readonly #withNulls = new Map<NullColumns, Attribute>()
-  /** The last index key that was a single string, with its terms. Neighbouring entries of an index often share it. */
-  #last: { readonly key: string; readonly primaryBytes: number; readonly terms: ReadonlySet<string> } | undefined
+  /** The last index key that was a single string or number, with its terms. Neighbouring entries of an index often share it. */
+  #last: { readonly key: unknown; readonly primaryBytes: number; readonly terms: ReadonlySet<string> } | undefined
 
   /** Returns the definition of a declaration. It throws if a declaration by field is not valid. */
   static of(name: string, declaration: Declaration, onProgress?: IndexOptions['onProgress']): Definition {
@@ -277,7 +277,8 @@ export class Definition implements Coverage {
     let length = 0
     for (const one of keys) length = this.#addTerm(terms, length, primary, one)
     if (terms.has(flagPrefix)) return this.#withFlag(primary, terms)
-    if (typeof only === 'string') this.#last = { key: only, primaryBytes: primary.length, terms }
+    if (typeof only === 'string' || typeof only === 'number')
+      this.#last = { key: only, primaryBytes: primary.length, terms }
     return terms
   }
 

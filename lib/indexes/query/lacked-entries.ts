@@ -1,7 +1,7 @@
 // Sorted lists of the entries that an index lacks (lacked.ts): their computation, and their merging with stored entries.
 
 import type { WorkCounter } from '../../base/slices.ts'
-import type { Steps } from '../../base/source.ts'
+import type { IndexEntry, Steps } from '../../base/source.ts'
 import { termsInSteps } from '../model/attribute.ts'
 import { isRefusal } from '../model/definition.ts'
 import { type Document, documentAt, hasExpiringFields } from '../model/document.ts'
@@ -10,7 +10,7 @@ import { beyond, type Span } from '../model/spans.ts'
 import { coveredBy, type StoredIndex } from '../model/stored-index.ts'
 import { costOf, retried } from '../write/slices.ts'
 import type { LackedEntry } from './query.ts'
-import { fetched, type IndexEntry, type IndexPage, type PageRequest, type QueryReader } from './reader.ts'
+import { fetched, type IndexPage, type PageRequest, type QueryReader } from './reader.ts'
 import { Ranking } from './results.ts'
 
 /** A longer list is given up. Merging one of this length takes about a millisecond. */

@@ -51,9 +51,8 @@ export function plannedOf(
   if (range !== undefined) checkOptions('range', range, rangeNames)
   const names = Object.keys(where)
   const missing = names.filter((name) => asksForMissing(name, where[name], orderBy))
-  const conditions = names.flatMap((name) =>
-    missing.includes(name) ? [] : Condition.of(indexNamed(name), where[name])
-  )
+  const conditions: Condition[] = []
+  for (const name of names) if (!missing.includes(name)) conditions.push(Condition.of(indexNamed(name), where[name]))
   const isBackwards = readsBackwards(cursor)
   const position = positionIn(cursor)
   if (orderBy !== undefined && !Object.hasOwn(where, orderBy)) {

@@ -3,22 +3,23 @@
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
-import { CacheMiss, type LogMark, type Page, type PageRange, type Steps, type WrittenKeys } from '../../base/source.ts'
+import {
+  type AheadPage,
+  CacheMiss,
+  type IndexEntry,
+  type LogMark,
+  type Page,
+  type PageRange,
+  type Steps,
+  type Stored,
+  type WrittenKeys
+} from '../../base/source.ts'
 import { countRanges } from '../../engine/write/workspace/counting.ts'
-import { type Document, documentAt, type IndexSource } from '../model/document.ts'
-import type { Span } from '../model/spans.ts'
+import { type Document, documentAt, type IndexSource, ValueDocument } from '../model/document.ts'
+import { beyond, type Span } from '../model/spans.ts'
 import { coveredBy, indexedTermsOf, mayHaveLostFlag, type StoredIndex, unknownTerms } from '../model/stored-index.ts'
 import { costOf, rangeOf } from '../write/slices.ts'
 import type { Condition } from './query.ts'
-
-/** The bytes of a value. For a text encoding, ASCII may be a string instead. */
-export type Stored = Buffer | string
-
-/**
- * An entry of an index, or a key of the documents. `key` is the key of the document to which an index entry refers, and
- * is otherwise empty. `ahead` is the value of that document, if it was read ahead.
- */
-export type IndexEntry = readonly [storedKey: string, key: string, ahead?: Stored | undefined]
 
 export interface Extent {
   /** The index to read; undefined for the keys of the documents. */
@@ -39,6 +40,11 @@ export interface IndexPage {
   /** The part of the span after the page; undefined at its end. */
   readonly rest: Span | undefined
 }
+
+export const indexPageOf = ({ entries, isLast }: AheadPage, { span, reverse }: PageRequest): IndexPage => ({
+  entries,
+  rest: isLast ? undefined : beyond(span, (entries.at(-1) as IndexEntry)[0], reverse)
+})
 
 /** Records the part of a range on which a transaction depends. */
 export interface Tracker {
@@ -131,6 +137,8 @@ const manyDocuments = 200
 const walkedEntries = 256
 /** The work of finding a key in the tables. */
 const seekUnits = 10
+/** The work of reading an index entry together with its value. */
+const aheadUnits = 2
 const recallUnits = 100
 /** The most keys that are counted directly. `Source.count` needs a snapshot, and so ends a short attempt. */
 const fewKeys = 128
@@ -151,15 +159,24 @@ class SourceReader implements QueryReader {
     this.#counter = counter
   }
 
-  *page({ index, span, reverse, limit, readsDocuments }: PageRequest): Steps<IndexPage> {
+  *page(request: PageRequest): Steps<IndexPage> {
+    const { index, span, reverse, limit, readsDocuments } = request
+    const entriesMax = Math.max(4, Math.min(limit, this.#entriesMax))
+    this.#entriesMax = Number.POSITIVE_INFINITY
+    // A hash cannot be read ahead, and the lookup of its head would be in vain.
+    if (readsDocuments && index?.definition.coversHashes === false && entriesMax < manyDocuments) {
+      const { source, documents } = this.source
+      const asked = { span, reverse, limit: entriesMax, asText: false }
+      const page = yield* fetched(this, () => source.pageAhead?.(this.#spaceOf(index), documents, asked))
+      if (this.spend(seekUnits + aheadUnits * (page?.entries.length ?? 0))) yield
+      if (page !== undefined) return indexPageOf(page, request)
+    }
     const gte = bytesOf(span.start)
     const values = index !== undefined
     const range: PageRange =
       span.end === undefined
         ? { gte, reverse, values, collections: !values }
         : { gte, lt: bytesOf(span.end), reverse, values, collections: !values }
-    const entriesMax = Math.max(4, Math.min(limit, this.#entriesMax))
-    this.#entriesMax = Number.POSITIVE_INFINITY
     const { entries, rest } = yield* this.#page(this.#spaceOf(index), range, entriesMax)
     if (readsDocuments && entries.length >= manyDocuments) yield longWork
     return {
@@ -223,7 +240,9 @@ class SourceReader implements QueryReader {
     return index.isOrphanFree && !(yield* fetched(this, () => mayHaveLostFlag(index, this.source)))
   }
 
-  document(key: string): Document | undefined {
+  document(key: string, ahead?: Stored): Document | undefined {
+    // The expiry is left out, because queries do not need it.
+    if (ahead !== undefined) return new ValueDocument(key, ahead as Buffer)
     const document = documentAt(this.source, key)
     this.#counter.spend(seekUnits + costOf(document))
     return document

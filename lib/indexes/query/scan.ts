@@ -6,12 +6,12 @@
 // - `expand` turns a range, such as a prefix, into the equalities that a merge needs. A range itself cannot be merged,
 //   because its entries are not in the order of the keys.
 
-import type { Steps } from '../../base/source.ts'
+import type { IndexEntry, Steps } from '../../base/source.ts'
 import { behind, intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'
 import { isKeyedByTerm, type StoredIndex, termIn } from '../model/stored-index.ts'
 import { withLacked } from './lacked-entries.ts'
 import { Condition, childrenOf, conditionsIn, type Predicate } from './query.ts'
-import type { IndexEntry, IndexPage, QueryReader, Tracker } from './reader.ts'
+import type { IndexPage, QueryReader, Tracker } from './reader.ts'
 import type { Candidate, Selection } from './selection.ts'
 
 export interface Candidates {

@@ -1,7 +1,7 @@
 // Selection: the conditions and the order of a query. It decides whether a document belongs to the result, and where.
 
 import { sliceUnits, unsliced } from '../../base/slices.ts'
-import { CacheMiss, type Steps } from '../../base/source.ts'
+import { CacheMiss, type Steps, type Stored } from '../../base/source.ts'
 import { type Attribute, longUnits } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
 import { storedTermOf } from '../model/exact-terms.ts'
@@ -16,7 +16,7 @@ import {
   type PlannedQuery,
   type Predicate
 } from './query.ts'
-import type { QueryReader, Stored } from './reader.ts'
+import type { QueryReader } from './reader.ts'
 
 /** A document that may belong to the result, and the index entry through which it was found. */
 export interface Candidate {

@@ -73,6 +73,7 @@ export class Catalog {
 
   /** Sends a read that uses these indexes. */
   async read(args: readonly RequestArgument[], names: readonly string[], options: CallOptions): Promise<ReplyValue> {
+    if (!names.some((name) => this.#declared.has(name))) return this.router.send(args, true, options)
     const stored = Promise.all(names.map((name) => this.#whenStored(name)))
     stored.catch(noop)
     const reply = await this.#send(args, true, options).catch(async (error: ClientError) => {

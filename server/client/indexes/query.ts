@@ -127,13 +127,16 @@ export class RemoteQuery {
       const page = await this.fetch(limit - results + surplus, next, words)
       cursor = page.cursor
       next = isBackwards && cursor !== undefined ? cursorBefore(cursor) : cursor
+      // Without a filter, a page that reaches the limit is the last one that is read.
+      const isLast =
+        cursor === undefined || (filter === undefined && seen.size === 0 && page.found.length >= limit - results)
       for (const found of page.found) {
         if (results === limit) break
         tested++
         if (seen.size > 0 && seen.has(found.key.toString('latin1'))) continue
         const entry = this.decode(found)
         if (filter !== undefined && !passes(filter(entry[1], entry[0]), invalid)) continue
-        if (cursor !== undefined && (orderBy ?? nearest) !== undefined) seen.add(found.key.toString('latin1'))
+        if (!isLast && (orderBy ?? nearest) !== undefined) seen.add(found.key.toString('latin1'))
         results++
         visit?.(entry, found)
       }

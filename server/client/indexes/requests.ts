@@ -75,7 +75,8 @@ export function clausesOf(
   beside: RangeOptions<unknown> = {}
 ): RequestArgument[] {
   const { where = {}, range = {}, orderBy, reverse, nearest } = query
-  const words = Object.entries(where).flatMap(([name, wanted]) => conditionOf(name, wanted, orderBy))
+  const words: RequestArgument[] = []
+  for (const name of Object.keys(where)) addCondition(words, name, where[name], orderBy)
   const own = rangeOf(range, keyEncoding)
   const other = rangeOf(beside, keyEncoding)
   const both = own && other && intersection(own, other)
@@ -91,18 +92,26 @@ export function clausesOf(
   return words
 }
 
-function conditionOf(name: string, wanted: unknown, orderBy: string | undefined): RequestArgument[] {
-  if (checked(() => asksForMissing(name, wanted, orderBy))) return ['WHERE', name, operators.missing, 'true']
+function addCondition(words: RequestArgument[], name: string, wanted: unknown, orderBy: string | undefined): void {
+  if (checked(() => asksForMissing(name, wanted, orderBy))) {
+    words.push('WHERE', name, operators.missing, 'true')
+    return
+  }
   const range = isRange(wanted) ? wanted : { eq: wanted }
   const subject = `The condition on the index '${name}'`
   checkNames(subject, range, conditionNames)
   const given = Object.entries(range).filter(([part, key]) => key !== undefined || !rangeNames.includes(part))
   // A bound null has no type, so it accepts every index key but null.
   if (given.length === 0) given.push(['gte', null])
-  return given.flatMap(([part, key]) => {
+  for (const [part, key] of given) {
     if (part === 'in' && !Array.isArray(key)) throw invalid(`${subject} is not valid. in takes an array of index keys.`)
-    return ['WHERE', name, operators[part as Operator], checked(() => indexKeyText(key), `${subject} is not valid. `)]
-  })
+    words.push(
+      'WHERE',
+      name,
+      operators[part as Operator],
+      checked(() => indexKeyText(key), `${subject} is not valid. `)
+    )
+  }
 }
 
 function nearestOf(nearest: NonNullable<AnyQuery['nearest']>): RequestArgument[] {

@@ -91,7 +91,7 @@ export class CommandIndexes implements KeyspaceIndexes {
   }
 
   get #catalog(): Catalog {
-    return this.#stored.catalogIn(this.#db.workspace, this.#db.execution)
+    return this.#stored.catalogOf(this.#db.workspace, this.#db.execution)
   }
 
   /** The number of the database before a swap of the same transaction. */

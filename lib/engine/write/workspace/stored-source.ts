@@ -11,6 +11,8 @@ import type { KeyList } from '../../../base/key-list.ts'
 import { isEmpty, rangeAfter } from '../../../base/key-ranges.ts'
 import { textOf } from '../../../base/key-text.ts'
 import {
+  type AheadPage,
+  type AheadRequest,
   CacheMiss,
   DiskMiss,
   type Entries,
@@ -37,6 +39,7 @@ import type { Time } from '../../log/time.ts'
 import { type CountRequest, type KeyCount, type KeyCounter, noKeys } from '../../read/counted-ranges.ts'
 import { countIn } from '../../read/counting.ts'
 import { EntryReader, longValue, type StoredEntry } from '../../read/entry.ts'
+import { readIndexPage } from '../../read/index-page.ts'
 import { NeighbourScans } from '../../read/neighbours.ts'
 import { PageReader } from '../../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../../read/reader.ts'
@@ -221,6 +224,15 @@ export class StoredSource implements Source {
       reader.close()
     }
     throw new DiskMiss(() => this.#fetchPage(id, range, limits), limits.entriesMax > shortPageEntriesMax)
+  }
+
+  pageAhead(entries: number, documents: number, request: AheadRequest): AheadPage | undefined {
+    const index = this.#idOf(entries)
+    const space = this.#idOf(documents)
+    const { nowMs } = this
+    if (index === undefined || space === undefined || nowMs < this.#timeMs) return undefined
+    const engine = this.#options.snapshot?.engine ?? this.#context.engine
+    return readIndexPage({ engine, index, space, sequence: this.#sequence, nowMs, slabs: this.#context.slabs }, request)
   }
 
   async count(space: number, range: Range): Promise<number> {

@@ -16,6 +16,8 @@ import { heapCosts } from '../../../base/heap.ts'
 import type { KeyList } from '../../../base/key-list.ts'
 import { rangeAfter } from '../../../base/key-ranges.ts'
 import {
+  type AheadPage,
+  type AheadRequest,
   CacheMiss,
   type Entries,
   type Entry,
@@ -231,6 +233,12 @@ export class Workspace implements Source {
         return { entries, rest: rangeAfter(range, entry[0]) }
     }
     return { entries, rest: stored.rest }
+  }
+
+  pageAhead(index: number, documents: number, request: AheadRequest): AheadPage | undefined {
+    return this.writes.length === 0
+      ? this.#source.pageAhead?.(this.#inSource(index), this.#inSource(documents), request)
+      : undefined
   }
 
   unstoredKeys(space: number, range: Range): Uint8Array[] {

@@ -3,6 +3,8 @@
 // have such a record committed. So no member reports an entry as expired that another member could still return.
 
 import type {
+  AheadPage,
+  AheadRequest,
   Entries,
   Entry,
   KeyList,
@@ -102,6 +104,12 @@ export class TimedSource implements Snapshot {
     // Nothing in the system space expires.
     if (space !== systemDatabase && this.#due.mayBeDue()) this.#due.onDue()
     return this.#source.page(space, range, limits)
+  }
+
+  /** Its values come without their expiry times. So it needs to know that none of them is due by `nowMs`. */
+  pageAhead(index: number, documents: number, request: AheadRequest): AheadPage | undefined {
+    const hasNoneDue = this.#isSet && this.#due.dueMs > 0 && !this.#due.mayBeDue()
+    return hasNoneDue ? this.#source.pageAhead?.(index, documents, request) : undefined
   }
 
   count(space: number, range: Range): Promise<number> {

@@ -185,10 +185,12 @@ const parsers = new Map(
   })
 )
 
+/** An index may have the name __proto__. An object without any prototype would be a slow dictionary in V8. */
+const withoutNames: object = Object.create(null)
+
 export function parseClauses(args: Arguments): Clauses {
   const reader = readerOf(args)
-  // An index may have the name __proto__.
-  const query = { where: Object.create(null) }
+  const query = { where: Object.create(withoutNames) }
   const clauses: Clauses = { query, eachTerm: false, hasValues: true, hasCursors: false, listedKeys: 0, elements: 0 }
   while (!reader.isAtEnd) readWord(reader, parsers, 'a clause')(reader, clauses)
   return clauses

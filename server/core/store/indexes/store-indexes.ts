@@ -148,7 +148,7 @@ export class StoreIndexes implements Indexes {
 
   mayCoverValue(workspace: Workspace, database: number, key: Key, counter: WorkCounter): boolean {
     if (!this.mayExist) return false
-    const catalog = this.#catalogOf(workspace, counter)
+    const catalog = this.catalogOf(workspace, counter)
     const { space } = workspace.beneath(database)
     const text = textOf(key)
     const covers = ({ definition: { fields, coversHashes, keys } }: StoredIndex): boolean =>
@@ -162,7 +162,7 @@ export class StoreIndexes implements Indexes {
     if (this.#declaredIn.size === 0 || isLocked) return
     assert(workspace.writes.length === 0, 'a batch begins with writes that may be rolled back')
     try {
-      const { records } = this.#catalogOf(workspace)
+      const { records } = this.catalogOf(workspace)
       for (const name of this.#declaredIn)
         if (!records.some(({ space }) => space === name)) this.#declaredIn.delete(name)
     } catch {
@@ -322,7 +322,7 @@ export class StoreIndexes implements Indexes {
 
   /** Returns the indexes that a write has to maintain, and marks those that nothing maintains. */
   #maintainedIn(workspace: Workspace, database: number, budget: Budget): readonly StoredIndex[] {
-    const catalog = this.#catalogOf(workspace, budget)
+    const catalog = this.catalogOf(workspace, budget)
     const { member, isEmbedded } = this.#context
     for (const record of catalog.byFunction(database)) {
       // Under a single server, the library would refuse the whole batch, with the requests of other clients.
@@ -334,8 +334,7 @@ export class StoreIndexes implements Indexes {
     return catalog.of(database)
   }
 
-  /** `catalogIn` without a read of the store for each request of a batch. */
-  #catalogOf(workspace: Workspace, counter?: WorkCounter): Catalog {
+  catalogOf(workspace: Workspace, counter?: WorkCounter): Catalog {
     if (workspace.hasWriteOf(systemDatabase, catalogKey)) return this.catalogIn(workspace, counter)
     let catalog = this.#beneath.get(workspace)
     if (catalog === undefined) {

@@ -27,6 +27,8 @@ export interface Indexes {
   mayExistIn(database: number): boolean
   /** It may throw a CacheMiss. */
   catalogIn(source: Source, counter?: WorkCounter): Catalog
+  /** `catalogIn` without a read of the store for each request of a batch. */
+  catalogOf(workspace: Workspace, counter?: WorkCounter): Catalog
   /** The catalog of the applied state. It may wait for the disk. */
   applied(): Catalog
   appliedIds(): number[]
