@@ -68,6 +68,7 @@ export const longOnly = `long/
   system/library/campaigns/encrypted/damage system/library/campaigns/encrypted/faults
   system/library/campaigns/encrypted/member-crashes system/library/campaigns/encrypted/mixed-model
   system/library/campaigns/encrypted/repair system/library/campaigns/encrypted/short-writes
+  system/library/campaigns/encrypted/visits
   system/library/fake-timers system/library/metamorphic system/library/open-close system/library/real-input
   system/library/release-orders system/library/sharing
   system/operations/archive system/operations/dashboard system/operations/procedures system/operations/shards

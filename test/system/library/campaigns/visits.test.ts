@@ -11,7 +11,8 @@ import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 beforeAll(useMachineTime)
 
-const visitsPerRun = campaign('faults in visits', { short: 250, long: 5000, instrumented: 40 })
+const visitsPerRun = campaign('faults in visits', { short: 100, long: 5000, instrumented: 40 })
+const callsPerStep = campaign('calls between the faults of a visit', { short: 5, long: 1, instrumented: 15 })
 const { EIO, ENOSPC } = constants.errno
 const ends = ['power cut', 'kill', 'failed call', 'full disk', 'failed call, then a power cut'] as const
 type End = (typeof ends)[number]
@@ -112,16 +113,16 @@ class Visits {
   }
 }
 
-test.each(ends)('a %s at each call of a visit loses nothing', async (end) => {
+test.each(ends)('a %s at any call of a visit loses nothing', async (end) => {
   for (const valueBytes of [[], [10], [30_000]]) {
     const visits = new Visits({})
     const plan = { end, valueBytes, syncs: true, crashSeed: 0 }
-    for (let atCall = 1, hasFailed = true; hasFailed; atCall++) {
+    for (let atCall = 1, hasFailed = true; hasFailed; atCall += callsPerStep) {
       await visits.run({ ...plan, valueBytes: [10], atCall: 1e9 })
       hasFailed = await visits.run({ ...plan, atCall, syncs: atCall % 2 === 0, crashSeed: atCall })
       await visits.check()
     }
-    expect(visits.resumed).toBeGreaterThan(10)
+    expect(visits.resumed).toBeGreaterThan(10 / callsPerStep)
     visits.machine.release()
   }
 })
