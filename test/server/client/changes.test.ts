@@ -89,7 +89,8 @@ test.each([
   const path = scratch()
   for (let i = 0; i < 2; i++) {
     await using before = await DatabaseStore.open(path, { historyBytes })
-    await before.database.put(Buffer.from('k'), Buffer.from('v'))
+    // A shorter log stays, although it is flushed.
+    await before.database.put(Buffer.from('k'), Buffer.alloc(50_000))
     await before.database.flush()
   }
   const { client } = await start({ historyBytes }, {}, path)
