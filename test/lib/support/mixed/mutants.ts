@@ -10,7 +10,7 @@ export const mixedMutants: readonly Mutant[] = [
   mutant(
     'keeps a log file for each start',
     'lib/engine/log/replayed-segments.ts',
-    'shortBytes: Math.min(shortBytesMax, ofHistory, segmentBytes >>> 1)',
+    'shortBytes: shortSegmentBytes(segmentBytes, historyBytes)',
     'shortBytes: 0'
   ),
   mutant(
