@@ -2,7 +2,9 @@
 // directory is released.
 
 import native from '#native'
+import { noop } from '../base/empty.ts'
 import { isNotFound, isShortage } from '../disk/fs.ts'
+import { together } from '../disk/together.ts'
 import type { Manifest } from '../engine/tree/manifest.ts'
 import { closeWaitMs } from '../options/close.ts'
 import type { Components } from './components.ts'
@@ -79,26 +81,27 @@ async function closeFiles(components: Components, manifest: Manifest): Promise<u
   const isUnchanged = (): boolean => !manifest.hasBegun && !activation.isActive
   let isOwner = true
   let failure: unknown
+  // It runs beside the following steps. After a failure, `log.close` tries again and reports the error.
+  const syncing = writer.failure === undefined && log.state().needsSync && log.trySync()
   if (!isUnchanged()) {
-    // It runs beside the following steps. After a failure, `log.close` tries again and reports the error.
-    const syncing = writer.failure === undefined && log.state().needsSync && log.trySync()
     isOwner = await recovered.disk.renewLock(recovered.lock as native.Lock).then(
       () => true,
       () => false
     )
     if (isOwner) failure = await flushAtClose(components)
-    await syncing
   }
   await scheduler.close()
   await idleMaintenance.close()
+  // A directory that was removed, or that another process has taken, is left as it is.
+  const mayWrite = (): boolean => isOwner && writer.failure === undefined && !isUnchanged()
   try {
-    await log.close()
-    // A directory that was removed, or that another process has taken, is left as it is.
-    if (isOwner && writer.failure === undefined && !isUnchanged()) {
-      await recordSyncedIndex(components, manifest)
-      // This comes last, because it tells the next open that the directory was closed.
-      await log.trim(0)
-    }
+    const [, isRenewed] = await together([
+      Promise.resolve(syncing).then(() => log.close()),
+      mayWrite() && renewManifest(components, manifest)
+    ])
+    if (isRenewed && mayWrite()) await recordSyncedIndex(components, manifest)
+    // This comes last, because it tells the next open that the directory was closed.
+    if (mayWrite()) await log.trim(0)
   } catch (error) {
     failure ??= error
   }
@@ -126,22 +129,23 @@ async function flushAtClose(components: Components): Promise<unknown> {
   }
 }
 
+// What closing adds to the manifest is an additional safeguard. Without space or descriptors it is left out.
+function unlessShort(error: unknown): false {
+  if (!isShortage(error)) throw error
+  return false
+}
+
+// Replaces a manifest that is long or was removed. Resolves to whether it can be appended to.
+function renewManifest({ installer }: Components, manifest: Manifest): Promise<boolean> {
+  manifest.preferShort()
+  return installer.resumeAfterFullDisk().then(() => true, unlessShort)
+}
+
 // Records in the manifest up to which index the log is on disk. If a later open finds a shorter log, it is damaged,
 // even if it looks complete.
-async function recordSyncedIndex(components: Components, manifest: Manifest): Promise<void> {
-  const { provableIndex, tree, installer, archiver } = components
+async function recordSyncedIndex({ provableIndex, tree, archiver }: Components, manifest: Manifest): Promise<void> {
   const archiveMark = archiver?.newMark
   const syncedIndex = provableIndex()
-  manifest.preferShort()
-  try {
-    await installer.resumeAfterFullDisk()
-    if (syncedIndex === tree.version.syncedIndex && archiveMark === undefined) return
-    await manifest.append(
-      () => ({ add: [], remove: [], syncedIndex, archiveMark }),
-      () => undefined
-    )
-  } catch (error) {
-    // The record is an additional safeguard. Without space or descriptors it is left out.
-    if (!isShortage(error)) throw error
-  }
+  if (syncedIndex === tree.version.syncedIndex && archiveMark === undefined) return
+  await manifest.append(() => ({ add: [], remove: [], syncedIndex, archiveMark }), noop).catch(unlessShort)
 }

@@ -7,6 +7,7 @@ import native from '#native'
 import { restoreMissing } from '../backup/archive/restore/missing.ts'
 import { checkUnused } from '../backup/archive/restore/unused.ts'
 import { baseFormat } from '../base/data-format.ts'
+import { noop } from '../base/empty.ts'
 import { VarveError } from '../base/errors.ts'
 import { refuseBuildOutput } from '../disk/build-output.ts'
 import { wrap } from '../disk/data-key.ts'
@@ -147,10 +148,17 @@ const restoresIfMissing = ({ archive, readOnly }: Settings): boolean => archive?
 const mayCreate = (settings: Settings): boolean =>
   !settings.readOnly && (settings.createIfMissing || restoresIfMissing(settings))
 
-// Opens the directory before it is locked, so that the lock and all files are in the same directory even if it is
-// renamed.
+// Checks and opens the directory before it is locked, so that the lock and all files are in the same directory even if it
+// is renamed.
 export async function enter(outside: Disk, directory: string, settings: Settings): Promise<Disk> {
-  const disk = await outside.hold(directory).catch(async (error: unknown) => {
+  const holding = outside.hold(directory)
+  try {
+    await together([checkDirectory(outside, directory, settings), holding.catch(noop)])
+  } catch (error) {
+    await holding.then((held) => held.release(), noop)
+    throw error
+  }
+  const disk = await holding.catch(async (error: unknown) => {
     if (!isNotFound(error)) throw error
     if (!mayCreate(settings)) throw noDatabase(directory)
     await makeDirectories(outside, directory)
@@ -197,19 +205,32 @@ interface Survey {
   readonly stat: native.Stat
   readonly freeBytes: number | undefined
   readonly identity: Promise<string>
-  readonly current: Promise<string | undefined>
+  readonly manifest: Promise<NamedManifest | undefined>
 }
 
-async function survey({ stored }: Disk, directory: string, { readOnly }: Settings): Promise<Survey> {
+/** The manifest that CURRENT names. */
+interface NamedManifest {
+  readonly name: string
+  /** Set if its read has begun. */
+  readonly bytes?: Promise<Buffer>
+}
+
+async function survey(disk: Disk, directory: string, { readOnly }: Settings): Promise<Survey> {
+  const { stored } = disk
+  const manifest = findManifest(stored, directory, disk === stored)
   const identity = readIdentity(stored, directory)
-  const current = currentManifest(stored, directory)
   const [names, stat, freeBytes] = await together([
     stored.list(directory),
     stored.stat(directory),
     readOnly ? undefined : stored.freeBytes(directory).catch(() => undefined),
-    Promise.allSettled([identity, current])
+    Promise.allSettled([identity, manifest.then((named) => named?.bytes)])
   ])
-  return { names, stat, freeBytes, identity, current }
+  return { names, stat, freeBytes, identity, manifest }
+}
+
+async function findManifest(disk: Disk, directory: string, reads: boolean): Promise<NamedManifest | undefined> {
+  const name = await currentManifest(disk, directory)
+  return name === undefined ? undefined : { name, ...(reads && { bytes: disk.readFile(join(directory, name)) }) }
 }
 
 // A shared process that is killed leaves these behind, also if it has only read.
@@ -227,7 +248,7 @@ async function recoverLocked(
   const { names, freeBytes } = found
   if (mayHaveKey(names, asked)) await chooseKey(disk, directory, names, asked, environment)
   const storedIdentity = names.includes(identityName) ? await found.identity : undefined
-  let state = await loadState(disk, directory, names, asked, role, found.current)
+  let state = await loadState(disk, directory, names, asked, role, found.manifest)
   checkRole(role, state.version.member, directory, asked)
   if (!asked.readOnly) state = await stateForWriting({ disk, directory, names }, state, asked, environment, role)
   const settings = settingsWith(asked, state.version.options)
@@ -329,10 +350,10 @@ export async function loadState(
   names: readonly string[],
   settings: Settings,
   role: Role,
-  current: Promise<string | undefined> = currentManifest(disk, directory)
+  manifest: Survey['manifest'] = findManifest(disk, directory, false)
 ): Promise<State> {
-  const name = await current
-  if (name === undefined) {
+  const named = await manifest
+  if (named === undefined) {
     if (names.includes(restoringName)) throw incompleteRestore(directory)
     const left = names.filter((one) => ['table', 'manifest'].includes(parseName(one).kind))
     // If there are no tables, the creation of the database was interrupted before CURRENT existed, and nothing is lost.
@@ -349,6 +370,7 @@ export async function loadState(
   if (settings.errorIfExists) {
     throw new VarveError('VARVE_EXISTS', `There is a database in ${directory} already.`, { file: directory })
   }
+  const { name } = named
   const path = join(directory, name)
   if (!names.includes(name)) {
     throw new VarveError('VARVE_CORRUPTION', `CURRENT names ${name}, which is missing (${path} at 0).`, {
@@ -356,7 +378,7 @@ export async function loadState(
       offset: 0
     })
   }
-  const bytes = await disk.readFile(path)
+  const bytes = await (named.bytes ?? disk.readFile(path))
   const { version, nextNumber, tornBytes } = await inTurns(manifestSteps(path, bytes))
   const present = new Set(names)
   for (const { number } of version.levels.flat()) {

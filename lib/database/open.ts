@@ -220,7 +220,8 @@ export async function openComponents(
     const directory = outside.absolute(path)
     const { openFilesMax } = settings.limits
     if (openFilesMax !== undefined) native.limitOpenFiles(environment.fs, openFilesMax)
-    await checkDirectory(outside, directory, settings)
+    // Any other open checks the directory when it enters it.
+    if (settings.attach) await checkDirectory(outside, directory, settings)
     components = await createComponents(directory, settings, environment, role)
   } catch (error) {
     native.release(environment.executor)

@@ -10,7 +10,7 @@ import { closeComponents } from '../../components/closing.ts'
 import { Components } from '../../components/components.ts'
 import { createEngine } from '../../components/memory-budget.ts'
 import type { AccessRules, OpenMode } from '../../components/open-mode.ts'
-import { checkDirectory, enter } from '../../components/recovery.ts'
+import { enter } from '../../components/recovery.ts'
 import type { Stats } from '../../components/stats.ts'
 import { join, positionName } from '../../disk/files.ts'
 import { Disk, type Stat } from '../../disk/fs.ts'
@@ -52,7 +52,6 @@ export async function openSharingProcess(path: string, settings: Settings, candi
     const outside = new Disk(environment.fs, environment.executor)
     const directory = outside.absolute(path)
     checkPermission('write', directory)
-    await checkDirectory(outside, directory, settings)
     const disk = await enter(outside, directory, settings)
     const place = await disk.stat(directory).catch((error: unknown) => {
       disk.release()

@@ -89,8 +89,8 @@ export const mixedMutants: readonly Mutant[] = [
   mutant(
     'accepts the puts of a release whose unique index another one has replaced',
     'lib/sharing/processes/owner-indexes.ts',
-    'if (refusals.size > 0) return refusals',
-    ''
+    'if (refusals.size === 0) {',
+    '{'
   ),
   mutant(
     'skips ties between pages',
