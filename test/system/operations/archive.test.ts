@@ -92,6 +92,8 @@ describe.runIf(skipUnless(...needsPrometheus))('alerts fire', () => {
     for (const value of ['2', '3']) {
       await using db = await open(before.directory)
       await db.put('a', value)
+      // A short log would stay, although it is flushed.
+      await db.put('long', value.repeat(50_000))
       await db.flush()
     }
     s3.fault = 'down'

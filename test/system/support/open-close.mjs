@@ -1,7 +1,8 @@
 // Opens and closes a database repeatedly, and regularly prints the resources of the process as a line of JSON.
 //
 //   node --expose-gc open-close.mjs <directory> <cycles> <cycles between lines>
-import { readdirSync, writeSync } from 'node:fs'
+import { readdirSync, readFileSync, writeSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { open } from 'varve'
 
 const [directory, cycles, between] = [process.argv[2], Number(process.argv[3]), Number(process.argv[4])]
@@ -12,6 +13,14 @@ function held(cycle) {
   const resources = process.getActiveResourcesInfo().sort()
   const [descriptors, threads] = ['fd', 'task'].map((name) => readdirSync(`/proc/self/${name}`).length)
   return { cycle, descriptors, threads, resources, rss, external, arrayBuffers, heapUsed }
+}
+
+function isOfAddon(thread) {
+  try {
+    return readFileSync(`/proc/self/task/${thread}/comm`, 'utf8').startsWith('varve')
+  } catch {
+    return false // It has just ended.
+  }
 }
 
 for (let cycle = 1; cycle <= cycles; cycle++) {
@@ -31,6 +40,8 @@ for (let cycle = 1; cycle <= cycles; cycle++) {
   }
   await db.close()
   if (cycle % between > 0) continue
+  // The threads wait two seconds for the next database.
+  while (readdirSync('/proc/self/task').some(isOfAddon)) await sleep(50)
   for (let i = 0; i < 4; i++) {
     await turn()
     globalThis.gc()

@@ -38,8 +38,8 @@ class Filling {
 
   static async open(capacity: number, options: OpenOptions, ownSeed = seed): Promise<Filling> {
     const machine = new Machine(ownSeed)
-    const db = await machine.run(machine.open({ ...small, ...options }))
     native.memoryCapacity(machine.fs, capacity)
+    const db = await machine.run(machine.open({ ...small, ...options }))
     return new Filling(machine, capacity, db, ownSeed)
   }
 
