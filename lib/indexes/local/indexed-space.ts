@@ -298,6 +298,12 @@ export class IndexedSpace implements Derived {
     return record !== undefined && (record.definition !== undefined || this.#live.has(record.name))
   }
 
+  /** The error that has made an index by function unusable. */
+  failureOf(name: string): Error | undefined {
+    const live = this.#live.get(name)
+    return live?.definition.keysOf === undefined ? undefined : live.failure
+  }
+
   /** Returns a declared index, or a stored index by field. */
   named(name: string): LiveIndex {
     const isPending = this.#shared?.pendingOf(this.space).includes(name) === true

@@ -232,6 +232,9 @@ export class OwnerIndexes {
     while (!from.isGone && !isMaintained() && isClaimed() && this.#isUndecided(index, from)) await pauseFor(from)
     if (from.isGone) return
     if (!isMaintained()) throw isClaimed() ? this.#causeOf(index, from) : droppedIndexError(index.name)
+    // A process asks as soon as it sees the index outdated, but the build belongs at the end of a migration.
+    const failure = this.#components.migrationRunner === undefined ? undefined : this.#of(index).failureOf(index.name)
+    if (failure !== undefined) throw failure
     const definition = this.#definitionOf(index)
     const live = definition && this.#of(index).declare(definition)
     await (isPassive && !this.#components.activation.isActive ? live?.built : live?.whenBuilt())

@@ -192,6 +192,7 @@ describe.each(['shared', 'attach'])('the writes of another open with %s', (optio
     await index.ready
     const run = async () => {
       await usersOf(db).put('u0', {})
+      await expect(index.get('u7')).rejects.toThrow('cannot be read until the migration has ended')
       await expectRefused(other, { mail: 'u1' }, 'cannot check this write')
       await usersOf(db).put('u0', { mail: 'U0' })
     }
