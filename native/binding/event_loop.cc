@@ -3,6 +3,7 @@
 #include "binding/event_loop.h"
 
 #if !defined(_WIN32)
+#pragma weak uv_available_parallelism
 #pragma weak uv_close
 #pragma weak uv_poll_init
 #pragma weak uv_timer_init
@@ -37,6 +38,13 @@ uv_loop_t* EventLoopOf(napi_env env) {
   uv_loop_t* loop = nullptr;
   if (!HasLibuv() || HasVersion(env, "bun") || HasVersion(env, "deno")) return nullptr;
   return napi_get_uv_event_loop(env, &loop) == napi_ok ? loop : nullptr;
+}
+
+CoreCounter CoreCounterOf([[maybe_unused]] napi_env env) {
+#if !defined(_WIN32)
+  if (uv_available_parallelism && EventLoopOf(env)) return uv_available_parallelism;
+#endif
+  return ExecutorOptions().count_cores;
 }
 
 void CallReference(napi_env env, napi_ref function, size_t count, const napi_value* arguments) {

@@ -13,11 +13,15 @@
 #include <functional>
 
 #include "binding/libuv.h"
+#include "core/util/executor.h"
 
 namespace varve::binding {
 
 // nullptr: this runtime has no usable libuv.
 uv_loop_t* EventLoopOf(napi_env env);
+
+// If possible that of libuv, which knows the affinity of the process and the quota of its container.
+CoreCounter CoreCounterOf(napi_env env);
 
 // An object that async_hooks shows for a resource which lasts as long as the environment. Its
 // `hasRef` returns whether `*holds` is above 0. Without that method, tools such as Jest take the

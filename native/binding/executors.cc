@@ -1,6 +1,7 @@
 // Executors: with threads, or stepped by the caller, which tests and the simulator use.
 #include "binding/arguments.h"
 #include "binding/convert.h"
+#include "binding/event_loop.h"
 #include "binding/exports.h"
 #include "binding/give.h"
 #include "testing/stepped_executor.h"
@@ -25,6 +26,7 @@ napi_value ThreadExecutor(napi_env env, napi_callback_info info) {
   if (options.read_threads == 0 || options.compact_threads == 0) {
     return ThrowInvalid(env, "readThreads and compactThreads", "must be at least 1");
   }
+  options.count_cores = CoreCounterOf(env);
   auto handle = std::make_shared<ExecutorHandle>();
   handle->executor = NewThreadExecutor(options);
   arguments.environment().KeepThreads();

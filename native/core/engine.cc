@@ -36,6 +36,8 @@ void Engine::SetView(std::shared_ptr<const View> view) {
   if (view_ && view_->memtable() == view->memtable()) return Publish(std::move(view));
   std::lock_guard<std::mutex> lock(write_mutex_);
   RunQueuedWrites(nullptr);
+  // Otherwise one scan might have to link the backlogs of all frozen memtables.
+  if (view_) view_->memtable()->Link();
   // A memtable that another engine uses as well keeps that engine's spans.
   Memtable* const memtable = view->memtable().get();
   if (!memtable->empty_spans()) memtable->set_empty_spans(empty_spans_);
@@ -144,6 +146,7 @@ Status Engine::WriteLocked(const WriteRequest& request, uint64_t* memtable_bytes
   if (!failed_.ok()) return failed_;
   if (shared_) shared_->NoteWrite(payload, logged.last_sequence());
   visible_.store(logged.last_sequence(), std::memory_order_release);
+  Memtable::ShareLinking(memtable, executor_.get());
   *memtable_bytes = memtable->bytes();
   return Status::Ok();
 }
@@ -265,6 +268,7 @@ Status Engine::Apply(uint64_t from, uint64_t to, uint64_t* memtable_bytes,
   if (last > visible_.load(std::memory_order_relaxed)) {
     visible_.store(last, std::memory_order_release);
   }
+  Memtable::ShareLinking(view_->memtable(), executor_.get());
   *memtable_bytes = memtable->bytes();
   return Status::Ok();
 }

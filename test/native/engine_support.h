@@ -41,9 +41,9 @@ struct Frame {
 
 class EngineFixture : public ::testing::Test {
  protected:
-  EngineFixture()
+  explicit EngineFixture(std::shared_ptr<Executor> executor = std::make_shared<SteppedExecutor>(0))
       : fs_(std::make_shared<MemoryFileSystem>()),
-        engine_(fs_, std::make_shared<SteppedExecutor>(0), 1 << 20),
+        engine_(fs_, std::move(executor), 1 << 20),
         memtable_(std::make_shared<Memtable>(1 << 20)) {
     engine_.SetView(std::make_shared<const View>(
         memtable_, std::vector<std::shared_ptr<Memtable>>(), std::vector<View::Tables>()));

@@ -19,6 +19,10 @@ using Model = std::map<std::pair<std::string, uint64_t>, std::string>;
 
 constexpr int kKinds = 5;
 
+bool Insert(Arena* arena, EntryTree* tree, Slice key, uint64_t trailer, Slice head, Slice value) {
+  return tree->Insert(EntryTree::Entry::New(arena, key, trailer, head, value));
+}
+
 std::string RandomKey(std::mt19937_64* random, int kind) {
   switch (kind) {
     case 0: {  // short keys, often prefixes of each other, some with zeros
@@ -109,7 +113,7 @@ void RunModel(uint64_t seed, int kind) {
     const std::string key = RandomKey(&random, kind);
     const uint64_t trailer = PackTrailer(sequence, Kind::kPut);
     const std::string head(random() % 2 * 8, 'h'), value(random() % 50, 'v');
-    ASSERT_NE(tree.Insert(key, trailer, head, value), nullptr);
+    ASSERT_TRUE(Insert(&arena, &tree, key, trailer, head, value));
     model[{key, ~trailer}] = head + value;
     const std::string sought = RandomKey(&random, random() % 8 ? kind : random() % kKinds);
     const uint64_t at = random() % 3 == 0   ? kTrailerFirst
@@ -140,7 +144,7 @@ TEST(EntryTree, TakesAscendingAndDescendingKeys) {
       char key[24];
       std::snprintf(key, sizeof(key), "%020llu",
                     static_cast<unsigned long long>(ascending ? i : 5000 - i));
-      ASSERT_NE(tree.Insert(key, PackTrailer(i + 1, Kind::kPut), "", "value"), nullptr);
+      ASSERT_TRUE(Insert(&arena, &tree, key, PackTrailer(i + 1, Kind::kPut), "", "value"));
     }
     std::string last;
     const auto all = AllOf(tree);
@@ -180,7 +184,7 @@ void WalkWhileInserting(bool ascending) {
     std::string key(8, '\0');
     EncodeFixed64(key.data(), ascending ? __builtin_bswap64(i * 16 + random() % 64) : random());
     key += std::to_string(i);
-    ASSERT_NE(tree.Insert(key, PackTrailer(i, Kind::kPut), "", ""), nullptr);
+    ASSERT_TRUE(Insert(&arena, &tree, key, PackTrailer(i, Kind::kPut), "", ""));
     published.store(i, std::memory_order_release);
   }
   for (std::thread& reader : readers) reader.join();
@@ -233,8 +237,8 @@ TEST(EntryTree, ReadersSeeEveryEntryPublishedBefore) {
     });
   }
   for (uint64_t i = 0; i < kKeys; ++i) {
-    ASSERT_NE(tree.Insert(key_of(i), PackTrailer(i + 1, Kind::kPut), "", std::to_string(i)),
-              nullptr);
+    ASSERT_TRUE(
+        Insert(&arena, &tree, key_of(i), PackTrailer(i + 1, Kind::kPut), "", std::to_string(i)));
     published.store(i + 1, std::memory_order_release);
   }
   for (std::thread& reader : readers) reader.join();

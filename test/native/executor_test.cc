@@ -27,8 +27,8 @@
 namespace varve::executor_test {
 namespace {
 
-constexpr Lane kAllLanes[] = {Lane::kSync,  Lane::kWrite,   Lane::kDisk,  Lane::kRead,
-                              Lane::kFlush, Lane::kCompact, Lane::kLookup};
+constexpr Lane kAllLanes[] = {Lane::kSync,  Lane::kWrite,   Lane::kDisk,   Lane::kRead,
+                              Lane::kFlush, Lane::kCompact, Lane::kLookup, Lane::kLink};
 
 TEST(ThreadExecutor, RunsTasksOfALaneInOrder) {
   std::vector<int> order;
@@ -37,6 +37,14 @@ TEST(ThreadExecutor, RunsTasksOfALaneInOrder) {
   executor->Drain();
   ASSERT_EQ(order.size(), 1000u);
   for (int i = 0; i < 1000; ++i) EXPECT_EQ(order[static_cast<size_t>(i)], i);
+}
+
+TEST(ThreadExecutor, SharesOnlyFrequentWorkAndOnlyWithSeveralCores) {
+  const auto several = NewThreadExecutor({.count_cores = [] { return 2u; }});
+  EXPECT_FALSE(several->IsSharingWorthwhile());
+  while (!several->IsSharingWorthwhile()) continue;
+  const auto one = NewThreadExecutor({.count_cores = [] { return 1u; }});
+  for (int i = 0; i < 1000; ++i) ASSERT_FALSE(one->IsSharingWorthwhile());
 }
 
 TEST(ThreadExecutor, LanesDoNotWaitForEachOther) {

@@ -21,8 +21,8 @@ class KeyIndexTest : public testing::Test {
 
   void Put(size_t number, size_t value_bytes) {
     const std::string key = KeyOf(number);
-    const EntryTree::Entry* const entry = tree_.Insert(key, PackTrailer(++sequence_, Kind::kPut),
-                                                       Slice(), std::string(value_bytes, 'v'));
+    const EntryTree::Entry* const entry = EntryTree::Entry::New(
+        &arena_, key, PackTrailer(++sequence_, Kind::kPut), Slice(), std::string(value_bytes, 'v'));
     index_.Put(Hash64(key), entry);
     if (number >= newest_.size()) newest_.resize(number + 1);
     newest_[number] = entry;
@@ -36,7 +36,6 @@ class KeyIndexTest : public testing::Test {
   }
 
   Arena arena_;
-  EntryTree tree_{&arena_};
   KeyIndex index_{kBytesExpected};
   Sequence sequence_ = 0;
   std::vector<const EntryTree::Entry*> newest_;

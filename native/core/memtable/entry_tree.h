@@ -1,6 +1,7 @@
 // EntryTree: the entries of a memtable in order. One thread inserts, and readers never wait.
 //
-// Thread safety: Insert by one thread at a time; everything else by any thread, also during Insert.
+// Thread safety: Insert and set_arena by one thread at a time; everything else by any thread, also
+// during Insert.
 #pragma once
 
 #include <atomic>
@@ -38,6 +39,11 @@ class EntryTree {
     uint32_t key_size;
     uint32_t value_size;
     // The bytes of the key and of the value follow.
+
+    // The value is `value_head` (an expiry, or nothing) followed by `value`. Returns nullptr if the
+    // system has no memory.
+    static const Entry* New(Arena* arena, Slice key, uint64_t trailer, Slice value_head,
+                            Slice value);
     Slice key() const { return Slice(bytes(), key_size); }
     Slice value() const { return Slice(bytes() + key_size, value_size); }
     int CompareTo(Slice other_key, uint64_t other_trailer) const {
@@ -62,10 +68,11 @@ class EntryTree {
   EntryTree(const EntryTree&) = delete;
   EntryTree& operator=(const EntryTree&) = delete;
 
-  // Adds an entry whose value is `value_head` (an expiry, or nothing) followed by `value`. If a key
-  // is near the previous one, the tree is not searched from the root. Returns nullptr if the system
-  // has no memory; readers then see no change. REQUIRES: no entry has this key and trailer.
-  const Entry* Insert(Slice key, uint64_t trailer, Slice value_head, Slice value);
+  // If a key is near the previous one, the tree is not searched from the root. Returns false if the
+  // system has no memory; readers then see no change. REQUIRES: no entry has this key and trailer.
+  bool Insert(const Entry* entry);
+  // Further pages come from `arena`.
+  void set_arena(Arena* arena) { arena_ = arena; }
 
   // Reads the leaf where (key, trailer) belongs and returns how many of its entries come before it.
   // The result is 0 only if no entry of the tree comes before it.
@@ -101,7 +108,6 @@ class EntryTree {
   // Inserting.
   bool ReservePages();
   Page* NewPage(int level, uint32_t skip, bool skip_is_guess, const Entry* low, const Entry* base);
-  const Entry* NewEntry(const Target& target, Slice value_head, Slice value);
   bool IsInLastLeaf(const Target& target) const;
   void FindLeaf(const Target& target);
   const Entry* HighFence(int level) const;
@@ -112,7 +118,7 @@ class EntryTree {
   void AddAbove(int level, Page* right);
   void RaiseChanges();
 
-  Arena* const arena_;
+  Arena* arena_;
   std::atomic<Page*> root_{nullptr};
   std::atomic<uint64_t> changes_{0};
   // Used by the writer: the path to the last used leaf, that leaf's key range, and memory for

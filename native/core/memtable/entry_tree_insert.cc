@@ -13,7 +13,8 @@ namespace varve {
 namespace {
 
 // Pages are allocated in pieces: an eighth of the arena's block size, within these limits.
-constexpr size_t kPieceBytesMin = 1 << 10, kPieceBytesMax = 32 << 10;
+// With their alignment, eight of the largest pieces fill a block.
+constexpr size_t kPieceBytesMin = 1 << 10, kPieceBytesMax = (32 << 10) - kCacheLineBytes;
 // A new page only uses a longer `skip` if it gains this many bytes, because the entries have to be
 // read to compute new prefixes.
 constexpr uint32_t kSkipGainMin = 4;
@@ -77,26 +78,28 @@ EntryTree::Page* EntryTree::NewPage(int level, uint32_t skip, bool skip_is_guess
   return new (at) Page(level, skip, skip_is_guess, low);
 }
 
-const EntryTree::Entry* EntryTree::NewEntry(const Target& target, Slice value_head, Slice value) {
+const EntryTree::Entry* EntryTree::Entry::New(Arena* arena, Slice key, uint64_t trailer,
+                                              Slice value_head, Slice value) {
   const size_t value_size = value_head.size() + value.size();
-  char* const at = arena_->Allocate(sizeof(Entry) + target.key.size() + value_size);
+  char* const at = arena->Allocate(sizeof(Entry) + key.size() + value_size);
   if (at == nullptr) return nullptr;
   Entry* const entry = new (at) Entry;
-  entry->trailer = target.trailer;
-  entry->key_size = static_cast<uint32_t>(target.key.size());
+  entry->trailer = trailer;
+  entry->key_size = static_cast<uint32_t>(key.size());
   entry->value_size = static_cast<uint32_t>(value_size);
   char* to = at + sizeof(Entry);
   // The pointer of an empty slice may be null, which memcpy does not allow.
-  for (const Slice part : {target.key, value_head, value}) {
+  for (const Slice part : {key, value_head, value}) {
     if (!part.empty()) std::memcpy(to, part.data(), part.size());
     to += part.size();
   }
   return entry;
 }
 
-const EntryTree::Entry* EntryTree::Insert(Slice key, uint64_t trailer, Slice value_head,
-                                          Slice value) {
-  if (root_.load(std::memory_order_relaxed) == nullptr) return nullptr;
+bool EntryTree::Insert(const Entry* entry) {
+  if (root_.load(std::memory_order_relaxed) == nullptr) return false;
+  const Slice key = entry->key();
+  const uint64_t trailer = entry->trailer;
   const Target target{key, trailer, Target::Side::kPlace};
   const bool is_near = IsInLastLeaf(target);
   if (!is_near) FindLeaf(target);
@@ -105,15 +108,13 @@ const EntryTree::Entry* EntryTree::Insert(Slice key, uint64_t trailer, Slice val
   Page* const leaf = path_[0].page;
   const SlotOrder order = leaf->LoadOrder();
   const int count = order.count();
-  if (count == kSlots && !ReservePages()) return nullptr;
-  const Entry* const entry = NewEntry(target, value_head, value);
-  if (entry == nullptr) return nullptr;
+  if (count == kSlots && !ReservePages()) return false;
   // Ascending keys go after the last entry. Comparing with it is cheap here, because it was used
   // just before.
   const bool is_last =
       is_near && count > 0 && leaf->EntryAt(count - 1)->CompareTo(key, trailer) < 0;
   Add(0, is_last ? count : Rank(leaf, order.word(), target), entry, nullptr);
-  return entry;
+  return true;
 }
 
 bool EntryTree::IsInLastLeaf(const Target& target) const {

@@ -1,7 +1,7 @@
 // KeyIndex: a hash index that leads from a key to its newest entry in a memtable.
 //
 // Thread safety: Put by one thread at a time; everything else by any thread. A slot is stored with
-// release after its entry is in the tree, and is never emptied.
+// release after its entry was written, and is never emptied.
 #pragma once
 
 #include <array>

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <cstring>
 
-#include "core/memtable/cursor.h"
 #include "core/util/assertion.h"
 #include "core/util/coding.h"
 #include "core/util/hash.h"
@@ -15,6 +14,11 @@ namespace {
 constexpr size_t kArenaBlockBytesMin = 2 << 10, kArenaBlockBytesMax = 256 << 10;
 // About what an entry takes besides its key and value, with its place in the tree.
 constexpr size_t kEntryOverheadBytes = 48;
+// A memtable with fewer entries needs neither a thread nor the memory for a backlog.
+constexpr uint64_t kSharedFromEntries = 4096;
+// Waking a thread costs the writer as much as linking a few dozen entries. The rest of the backlog
+// gives that thread time to start.
+constexpr uint64_t kEntriesPerTask = Backlog::kSlots / 4;
 
 // There is only one writer, so no atomic read-modify-write is needed.
 void IncrementByWriter(std::atomic<uint64_t>* count, uint64_t by = 1) {
@@ -30,7 +34,10 @@ size_t ArenaBlockBytes(size_t bytes_expected) {
 }  // namespace
 
 Memtable::Memtable(size_t bytes_expected)
-    : arena_(ArenaBlockBytes(bytes_expected)), tree_(&arena_), index_(bytes_expected) {}
+    : arena_(ArenaBlockBytes(bytes_expected)),
+      index_(bytes_expected),
+      next_decision_(kSharedFromEntries),
+      ordered_(&arena_) {}
 
 Memtable::~Memtable() = default;
 
@@ -43,8 +50,10 @@ Status Memtable::Add(Sequence sequence, Kind kind, Slice key, Slice value, uint6
   char expiry[8];
   EncodeFixed64(expiry, expires_at);
   const Slice head = HasExpiry(kind) ? Slice(expiry, sizeof(expiry)) : Slice();
-  const EntryTree::Entry* entry = tree_.Insert(key, PackTrailer(sequence, kind), head, value);
-  if (entry == nullptr) return Status(Code::kIoError, "the system has no memory for the entry");
+  const auto* entry = EntryTree::Entry::New(&arena_, key, PackTrailer(sequence, kind), head, value);
+  if (entry == nullptr || !ordered_.Add(entry)) {
+    return Status(Code::kIoError, "the system has no memory for the entry");
+  }
   index_.Put(hash, entry);
   if (sequence > sequence_last()) sequence_last_.store(sequence, std::memory_order_release);
   IncrementByWriter(&entries_);
@@ -69,11 +78,37 @@ Status Memtable::AddRange(Sequence sequence, Slice start, Slice end) {
   return Status::Ok();
 }
 
+void Memtable::ShareLinking(const std::shared_ptr<Memtable>& memtable, Executor* executor) {
+  if (memtable->entries() < memtable->next_decision_) return;
+  memtable->next_decision_ = memtable->entries() + kEntriesPerTask;
+  OrderedEntries& ordered = memtable->ordered_;
+  // Between frequent scans, linking at once is faster.
+  ordered.Defer(!ordered.TakeWasRead() && executor->IsSharingWorthwhile());
+  if (!ordered.is_deferring() || ordered.backlog()->size() == 0) return;
+  if (memtable->has_linker_.exchange(true)) return;
+  // A task that waits for a thread does not keep the memory of a flushed memtable.
+  executor->Submit(Lane::kLink, [weak = std::weak_ptr(memtable)] {
+    const std::shared_ptr<Memtable> self = weak.lock();
+    if (!self) return;
+    self->Link();
+    self->has_linker_.store(false);
+  });
+}
+
+void Memtable::Link() {
+  Backlog* const backlog = ordered_.backlog();
+  Backlog::Claim claim(backlog);
+  // Entries that arrive meanwhile are linked too, but a few of them are left to the next task.
+  while (claim.is_held() && claim.Link(backlog->pushed())) {
+    if (backlog->size() < kEntriesPerTask / 4) return;
+  }
+}
+
 const EntryTree::Entry* Memtable::Find(const LookupKey& key) const {
   const EntryTree::Entry* entry = index_.Find(key.key, key.hash);
   if (entry == nullptr && index_.complete()) return nullptr;
   if (entry != nullptr && TrailerSequence(entry->trailer) <= key.sequence) return entry;
-  entry = tree_.SeekAtOrAfter(key.key, SeekTrailer(key.sequence));
+  entry = ordered_.SeekAtOrAfter(key.key, SeekTrailer(key.sequence));
   return entry != nullptr && entry->key() == key.key ? entry : nullptr;
 }
 
@@ -86,12 +121,10 @@ void Memtable::Get(const LookupKey& key, LookupResult* result) const {
   if (entry != nullptr) result->Decide(entry->trailer, entry->value());
 }
 
-std::unique_ptr<Cursor> Memtable::NewCursor() const {
-  return std::make_unique<MemtableCursor>(&tree_);
-}
+std::unique_ptr<Cursor> Memtable::NewCursor() const { return ordered_.NewCursor(); }
 
 size_t Memtable::bytes() const {
-  return arena_.bytes_reserved() + index_.bytes_max() + ranges_.bytes();
+  return arena_.bytes_reserved() + ordered_.bytes_reserved() + index_.bytes_max() + ranges_.bytes();
 }
 
 size_t Memtable::used_bytes() const {

@@ -1,7 +1,7 @@
 // Memtable: the entries written since the last flush, in memory and in key order.
 //
-// Thread safety: one writer; any thread reads without a lock. Readers pass the visible sequence and
-// only see entries up to it.
+// Thread safety: one writer; any thread reads, and never blocks. Readers pass the visible sequence
+// and only see entries up to it.
 #pragma once
 
 #include <atomic>
@@ -12,13 +12,14 @@
 #include "core/entry/cursor.h"
 #include "core/memtable/arena.h"
 #include "core/memtable/empty_spans.h"
-#include "core/memtable/entry_tree.h"
 #include "core/memtable/key_index.h"
+#include "core/memtable/ordered_entries.h"
 #include "core/memtable/ranges.h"
+#include "core/util/executor.h"
 
 namespace varve {
 
-// A tree keeps the entries in order (entry_tree.h). A hash index leads from a key to its newest
+// A tree keeps the entries in order (ordered_entries.h). A hash index leads from a key to its newest
 // entry (key_index.h), so that a point lookup costs one or two cache misses, whether it finds the
 // key or not. When the index is 7/8 full it accepts no new keys, and lookups that find nothing
 // there also search the tree. Range tombstones are stored separately (ranges.h).
@@ -36,6 +37,13 @@ class Memtable {
   // `sequence` is above those of all earlier range tombstones.
   Status AddRange(Sequence sequence, Slice start, Slice end);
 
+  // The writer calls this after each write. While it is busy and no reader needs the order of its
+  // entries, this lets tasks of `executor` link them into the tree.
+  static void ShareLinking(const std::shared_ptr<Memtable>& memtable, Executor* executor);
+  bool is_sharing_linking() const { return ordered_.is_deferring(); }  // for the writer
+  // Links the entries that wait, unless another thread is doing that.
+  void Link();
+
   // Raises result->covering to the newest range tombstone over the key. Then decides the result if
   // the memtable has a version of key.key at or below key.sequence.
   void Get(const LookupKey& key, LookupResult* result) const;
@@ -49,8 +57,8 @@ class Memtable {
     if (entries() > 0) index_.PrefetchEntry(hash);
   }
 
-  // Iterates over the entries of all sequences, without range tombstones. The memtable must outlive
-  // the cursor.
+  // Iterates over the entries of all sequences, without range tombstones. It may miss those that are
+  // added after this call. The memtable must outlive the cursor.
   std::unique_ptr<Cursor> NewCursor() const;
   const MemtableRanges& ranges() const { return ranges_; }
   // The highest sequence of an entry, without range tombstones; 0 if there is none.
@@ -74,13 +82,15 @@ class Memtable {
   const EntryTree::Entry* Find(const LookupKey& key) const;
 
   Arena arena_;
-  EntryTree tree_;
   KeyIndex index_;
   MemtableRanges ranges_;
   std::shared_ptr<EmptySpans> empty_spans_;
   std::atomic<uint64_t> entries_{0}, tombstones_{0}, expiring_{0}, value_bytes_max_{0};
   std::atomic<uint64_t> entry_bytes_{0};
   std::atomic<Sequence> sequence_last_{0};
+  uint64_t next_decision_;  // the number of entries at which ShareLinking decides again
+  std::atomic<bool> has_linker_{false};  // a task that links is queued or running
+  OrderedEntries ordered_;
 };
 
 }  // namespace varve

@@ -3,9 +3,13 @@
 
 #include <string>
 
+#include "core/util/hash.h"
+
 namespace varve {
 
 namespace {
+
+constexpr uint64_t kOperationsPrefetched = 8;
 
 // The first byte is the id of the system space. The second is 1 for a subkey of a collection, and
 // 2 for its owner (lib/collections/structures/subkeys.ts).
@@ -69,7 +73,13 @@ bool WritesSystemSpace(Slice payload) {
 Status ApplyOperations(OperationReader* reader, Sequence first_sequence, uint64_t operations_max,
                        Memtable* memtable) {
   Operation operation;
+  // The search of the tree hides the cache miss in the hash index. Without it, this reader does.
+  OperationReader ahead = memtable->is_sharing_linking() ? *reader : OperationReader(Slice());
   for (uint64_t applied = 0; applied < operations_max; ++applied) {
+    while (memtable->is_sharing_linking() &&
+           ahead.read() < reader->read() + kOperationsPrefetched && ahead.Next(&operation)) {
+      memtable->Prefetch(Hash64(operation.key));
+    }
     const Sequence sequence = first_sequence + reader->read();
     if (!reader->Next(&operation)) break;
     if (operation.kind == Kind::kRangeTombstone) {

@@ -21,6 +21,8 @@ namespace {
 constexpr char kBackgroundName[] = "varve-merge";
 // Freed memory goes back to the system whenever background tasks have run for this long.
 constexpr std::chrono::seconds kTrimmedAfter{3};
+// If portions of work are further apart, their thread is idle enough to do them itself.
+constexpr std::chrono::milliseconds kFrequentPortions{20};
 
 // Flushes and compactions have a pool of their own, and so do lookups. So neither occupies the threads
 // for syncs and scans.
@@ -98,7 +100,8 @@ class TaskCount {
 class ThreadExecutor final : public Executor {
  public:
   explicit ThreadExecutor(const ExecutorOptions& options)
-      : added_threads_(std::max(0, options.read_threads - ExecutorOptions().read_threads)) {
+      : count_cores_(options.count_cores),
+        added_threads_(std::max(0, options.read_threads - ExecutorOptions().read_threads)) {
     for (ThreadPool::Queue& queue : queues_)
       queue.after_task = [count = count_] { count->Leave(); };
     QueueOf(Lane::kRead)->width = static_cast<size_t>(std::max(1, options.read_threads));
@@ -123,16 +126,28 @@ class ThreadExecutor final : public Executor {
     });
   }
 
+  bool IsSharingWorthwhile() override {
+    const Clock::time_point now = Clock::now();
+    if (asked_at_.exchange(now) < now - kFrequentPortions) return false;
+    if (cores_.load() == 0) cores_.store(std::max(1u, count_cores_()));
+    return cores_.load() > 1;
+  }
+
   void Drain() override { count_->Close(); }
 
  private:
+  using Clock = std::chrono::steady_clock;
+
   ThreadPool::Queue* QueueOf(Lane lane) { return &queues_[static_cast<size_t>(lane)]; }
 
   const std::shared_ptr<SharedPools> pools_ = PoolsOfProcess();
   // Shared with the thread of the last task, which still uses it when Close returns.
   const std::shared_ptr<TaskCount> count_ = std::make_shared<TaskCount>();
+  const CoreCounter count_cores_;
   const int added_threads_;
   std::array<ThreadPool::Queue, kLanes> queues_;
+  std::atomic<Clock::time_point> asked_at_{Clock::time_point::min()};
+  std::atomic<unsigned> cores_{0};  // 0: not counted yet
 };
 
 }  // namespace

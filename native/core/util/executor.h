@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <thread>
 
 namespace varve {
 
@@ -20,8 +21,9 @@ enum class Lane : uint8_t {
   kFlush = 4,    // memtable → table: one at a time, in the background (background.h)
   kCompact = 5,  // table → table, verification: `compact_threads` at a time, in the background
   kLookup = 6,   // point reads that need the disk (read/lookup_queue.h)
+  kLink = 7,     // orders the entries of a memtable (memtable/ordered_entries.h): one at a time
 };
-inline constexpr int kLanes = 7;
+inline constexpr int kLanes = 8;
 inline constexpr size_t kLookupThreadsMax = 64;
 
 // Tasks of a lane start in the order of their submission; a lane that runs one at a time also
@@ -34,15 +36,22 @@ class Executor {
   using Task = std::function<void()>;
   virtual ~Executor() = default;
   virtual void Submit(Lane lane, Task task) = 0;
+  // A caller asks this after each portion of work that it may do itself or submit. True: a task is
+  // likely to save it time, because the process has several cores, and the calls are frequent.
+  virtual bool IsSharingWorthwhile() { return false; }
   // Waits until no task is queued or running; tasks may submit more tasks meanwhile. From then on
   // Submit runs its task at once, on the calling thread. Everything that the tasks captured is
   // destroyed when Drain returns. REQUIRES: not called by a task.
   virtual void Drain() = 0;
 };
 
+// Returns how many cores the process may use. Any thread may call it.
+using CoreCounter = unsigned (*)();
+
 struct ExecutorOptions {
   int read_threads = 2;
   int compact_threads = 1;
+  CoreCounter count_cores = [] { return std::thread::hardware_concurrency(); };
 };
 // All of these executors share their threads (thread_pool.h). Drain and the destructor wait only for
 // the tasks of their own executor.
