@@ -87,6 +87,8 @@ const valgrind = [
   '--error-exitcode=1',
   '--leak-check=full',
   '--errors-for-leak-kinds=definite',
+  // A test replaces `operator new`, so that allocations fail.
+  '--soname-synonyms=somalloc=nouserintercepts',
   '--fair-sched=try'
 ]
 
