@@ -16,7 +16,8 @@ namespace varve {
 //
 // 1. The entries before `linked` are in the tree. Those from there up to `pushed` are in the ring,
 //    and some of them may be in the tree already.
-// 2. Only the thread that has the claim links. Without a backlog, no such thread touches the tree.
+// 2. Only the thread that has the claim links. It does not touch the tree while the ring is empty,
+//    so the writer may then insert without the claim.
 // 3. A thread may lose its core while it has the claim. So no other one waits for it longer than
 //    a fraction of a millisecond.
 class Backlog {

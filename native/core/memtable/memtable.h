@@ -1,7 +1,7 @@
 // Memtable: the entries written since the last flush, in memory and in key order.
 //
-// Thread safety: one writer; any thread reads, and never blocks. Readers pass the visible sequence
-// and only see entries up to it.
+// Thread safety: one writer; any thread reads, and waits for no other one longer than a fraction of
+// a millisecond (backlog.h). Readers pass the visible sequence and only see entries up to it.
 #pragma once
 
 #include <atomic>
@@ -58,7 +58,8 @@ class Memtable {
   }
 
   // Iterates over the entries of all sequences, without range tombstones. It may miss those that are
-  // added after this call. The memtable must outlive the cursor.
+  // added after this call. The memtable must outlive the cursor, which fails with kIoError if the
+  // system has no memory to order the entries.
   std::unique_ptr<Cursor> NewCursor() const;
   const MemtableRanges& ranges() const { return ranges_; }
   // The highest sequence of an entry, without range tombstones; 0 if there is none.
