@@ -6,39 +6,51 @@
 import type { LibraryFunction, Reference } from '../stack.ts'
 import { burn, fuel, giveUp } from './fuel.ts'
 import type { ValueStack } from './value-stack.ts'
-import type { Value } from './values.ts'
+import { isTrue, type Value } from './values.ts'
 
-/** Executes one instruction. Returns the position of the next one, `returned` or `suspended`. */
+/** Executes one instruction. Returns the position of the next one, or `suspended`. */
 export type Step = (registers: Value[], frame: Frame) => number
-export const returned = -1
-export const suspended = -2
+export const suspended = -1
 /** The number of wanted results that stands for all results of the function. */
 export const all = -1
 
-/** The sources of a load. `outer` is the containing function's registers, and `child` creates a closure. */
-const sources = { register: 1, constant: 2, outer: 3, global: 4, child: 5 } as const
-
-export const noLoad = 0
-
 /**
- * Encodes a *load*: an instruction that only copies a value into a register, as most do. `execute` runs a load itself,
- * which is several times faster than calling a step.
- *
- *   bits 0 to 2: the source     bits 3 to 10: the register     from bit 11 on: the index in the source
+ * The kinds of *inline* instructions: the most frequent ones, which `execute` runs itself. That is several times faster
+ * than calling a step. Each has a register and an operand.
  */
-export const loadOf = (register: number, source: keyof typeof sources, index: number): number =>
-  sources[source] | (register << 3) | (index << 11)
+const kinds = {
+  // These copy the value with the operand as its index into the register. `outer` is the containing function's registers.
+  register: 1,
+  constant: 2,
+  outer: 3,
+  global: 4,
+  /** Creates a closure of the inner function with this index. */
+  child: 5,
+  /** @see callOperand */
+  call: 6,
+  // These go to the operand if the register is true, or false. Otherwise they skip the jump that follows them.
+  ifTrue: 7,
+  ifFalse: 8,
+  jump: 9,
+  /** The operand is the number of results plus 1, or 0 for a variable number. */
+  return: 10
+} as const
 
-const sourceOf = (load: number): number => load & 7
-const registerOf = (load: number): number => (load >> 3) & 0xff
-const indexOf = (load: number): number => load >> 11
+export const notInline = 0
+
+/** bits 0 to 3: the kind     bits 4 to 11: the register     from bit 12 on: the operand */
+export const inline = (kind: keyof typeof kinds, register: number, operand: number): number =>
+  kinds[kind] | (register << 4) | (operand << 12)
+
+/** `b` is the number of arguments plus 1, and `c` that of results plus 1; 0 is a variable number. */
+export const callOperand = (b: number, c: number): number => (b << 9) | c
 
 /** The largest depth of calls, tail calls included. It stays below Lua's limit of 200 nested calls through C. */
 const depthMax = 100
 
 export interface Code {
-  /** The loads by their positions. Each instruction has either a load here or a step in `steps`. */
-  readonly loads: Int32Array
+  /** By their positions. Each instruction is either inline, or has a step in `steps`. */
+  readonly inlines: Int32Array
   readonly steps: readonly (Step | undefined)[]
   readonly constants: readonly Value[]
   readonly globals: readonly Value[]
@@ -154,29 +166,38 @@ function frameFor({ code, outer }: Closure, caller: Frame, start: number, count:
 }
 
 /** Runs a function from the position of its frame. Returns true when it has returned, or false if it is suspended. */
-function execute({ loads, steps, constants, globals, children }: Code, frame: Frame): boolean {
+function execute({ inlines, steps, constants, globals, children }: Code, frame: Frame): boolean {
   const { registers } = frame
   const outer = frame.outer?.registers ?? registers
-  for (let at = frame.position; at !== returned;) {
+  for (let at = frame.position; ;) {
     if (--fuel.left < 0) giveUp()
-    const load = loads[at] as number
-    const source = sourceOf(load)
-    if (load === noLoad) {
+    const word = inlines[at] as number
+    const kind = word & 15
+    const register = (word >> 4) & 0xff
+    const operand = word >> 12
+    if (kind === notInline) {
       frame.position = at
       at = (steps[at] as Step)(registers, frame)
       if (at === suspended) return false
-    } else if (source === sources.child) {
-      const child = children[indexOf(load)] as Code
-      registers[registerOf(load)] = new Closure(child, frame)
-      at += 1 + child.upvalueCount
-    } else {
+    } else if (kind <= kinds.global) {
       let values: readonly Value[] = constants
-      if (source === sources.register) values = registers
-      else if (source === sources.outer) values = outer
-      else if (source === sources.global) values = globals
-      registers[registerOf(load)] = values[indexOf(load)]
+      if (kind === kinds.register) values = registers
+      else if (kind === kinds.outer) values = outer
+      else if (kind === kinds.global) values = globals
+      registers[register] = values[operand]
       at++
-    }
+    } else if (kind === kinds.child) {
+      const child = children[operand] as Code
+      registers[register] = new Closure(child, frame)
+      at += 1 + child.upvalueCount
+    } else if (kind === kinds.call) {
+      frame.position = at++
+      const count = (operand >> 9 || frame.top - register) - 1
+      if (!call(frame, register, count, (operand & 0x1ff) - 1)) return false
+    } else if (kind === kinds.return) {
+      frame.first = register
+      if (operand !== 0) frame.top = register + operand - 1
+      return true
+    } else at = kind === kinds.jump || isTrue(registers[register]) === (kind === kinds.ifTrue) ? operand : at + 2
   }
-  return true
 }

@@ -1,13 +1,13 @@
-// Compiles the bytecode of a script to closures and loads (calls.ts). No source text is generated. An instruction
+// Compiles the bytecode of a script to closures and inline instructions (calls.ts). No source text is generated. An instruction
 // outside of the subset gives a run up only if the run reaches it. `r` is the array of registers.
 import { ownCopy } from '../../../../lib/internal/base.ts'
 import type { Scalar } from '../stack.ts'
 import { type Instruction, type Operation, type Prototype, prototypeOf } from './bytecode.ts'
-import { all, type Code, call, type Frame, loadOf, noLoad, returned, type Step, suspended } from './calls.ts'
+import { all, type Code, call, callOperand, type Frame, inline, notInline, type Step, suspended } from './calls.ts'
 import type { Environment } from './environment.ts'
 import { burn, giveUp } from './fuel.ts'
-import { areEqual, concat, index, isLess, keyOf, lengthOf, modulo, power, tableOf } from './operators.ts'
-import { Table } from './table.ts'
+import { areEqual, concat, index, isLess, keyOf, lengthOf, modulo, Namespace, power, tableOf } from './operators.ts'
+import { hashOfText, Table } from './table.ts'
 import { Bytes, isTrue, numberOf, textOf, type Value, valuesOf, withoutNaN } from './values.ts'
 
 /** The place of an upvalue: a register of an outer function. Distance 1 means the function that contains this one. */
@@ -27,7 +27,7 @@ interface FunctionState {
   readonly strings: Map<string, Bytes>
 }
 
-/** Translates one instruction, and returns a step or a load. */
+/** Translates one instruction, and returns a step or an inline instruction. */
 type Translation = (instruction: Instruction, state: FunctionState) => Step | number
 
 /** The lowest operand that names a constant. Lower operands name registers. */
@@ -50,7 +50,7 @@ function codeOf(
   const isSupported = !needsArg && !code.some(({ operation, c }) => operation === 'setList' && c === 0)
   const translated = isSupported ? code.map((each) => translations[each.operation](each, state)) : [giveUp]
   return {
-    loads: Int32Array.from(translated, (each) => (typeof each === 'number' ? each : noLoad)),
+    inlines: Int32Array.from(translated, (each) => (typeof each === 'number' ? each : notInline)),
     steps: translated.map((each) => (typeof each === 'number' ? undefined : each)),
     constants,
     globals: environment.globals,
@@ -119,15 +119,26 @@ const comparison =
     return (r) => (holds(read(r, b, left), read(r, c, right)) === (a !== 0) ? target : next + 1)
   }
 
-/** Translates a call. `b` is the number of arguments plus 1, and `c` that of results plus 1; 0 is a variable number. */
-const calling: Translation =
-  ({ a, b, c, next }) =>
-  (_, frame) =>
-    call(frame, a, b === 0 ? frame.top - a - 1 : b - 1, c === 0 ? all : c - 1) ? next : suspended
+/** Reads a field with a constant name. The members of a library never change, so the step keeps the last one. */
+function fieldStep({ a, b, next }: Instruction, key: Bytes, { environment }: FunctionState): Step {
+  const hash = hashOfText(key.text)
+  let library: Namespace | undefined
+  let member: Value
+  return (r) => {
+    const object = r[b]
+    if (object instanceof Table) r[a] = object.field(key.text, hash)
+    else if (object === library && library !== undefined) r[a] = member
+    else {
+      r[a] = member = index(object, key, environment.strings)
+      library = object instanceof Namespace ? object : undefined
+    }
+    return next
+  }
+}
 
 const translations: Readonly<Record<Operation, Translation>> = {
-  move: ({ a, b }) => loadOf(a, 'register', b),
-  loadConstant: ({ a, bx }) => loadOf(a, 'constant', bx),
+  move: ({ a, b }) => inline('register', a, b),
+  loadConstant: ({ a, bx }) => inline('constant', a, bx),
   loadBoolean:
     ({ a, b, c, next }) =>
     (r) => {
@@ -150,12 +161,12 @@ const translations: Readonly<Record<Operation, Translation>> = {
 
   getGlobal: ({ a, bx }, { constants, environment }) => {
     const place = environment.names.indexOf(textOf(constants[bx]))
-    return place < 0 ? giveUp : loadOf(a, 'global', place)
+    return place < 0 ? giveUp : inline('global', a, place)
   },
   setGlobal: () => giveUp,
   getUpvalue: ({ a, b, next }, { upvalues }) => {
     const { distance, register } = upvalues[b] as Upvalue
-    if (distance === 1) return loadOf(a, 'outer', register)
+    if (distance === 1) return inline('outer', a, register)
     return (r, frame) => {
       r[a] = outerRegisters(frame, distance)[register]
       return next
@@ -177,7 +188,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
         operation === 'move' ? { distance: 0, register: b } : (state.upvalues[b] as Upvalue)
       return { distance: distance + 1, register }
     })
-    return loadOf(a, 'child', state.children.push(codeOf(child, upvalues, state)) - 1)
+    return inline('child', a, state.children.push(codeOf(child, upvalues, state)) - 1)
   },
   // This ends a block whose variables a closure uses. It gives up, because upvalues cannot leave their registers.
   close: () => giveUp,
@@ -201,7 +212,8 @@ const translations: Readonly<Record<Operation, Translation>> = {
       for (let i = 0; i < count; i++) table.array[start + i] = r[a + 1 + i]
       return next
     },
-  getTable: ({ a, b, c, next }, state) => {
+  getTable: (instruction, state) => {
+    const { a, b, c, next } = instruction
     const key = constantOf(c, state)
     const { strings } = state.environment
     if (typeof key === 'number' && key >= 1 && (key | 0) === key)
@@ -211,6 +223,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
           object instanceof Table && key <= object.array.length ? object.array[key - 1] : index(object, key, strings)
         return next
       }
+    if (key instanceof Bytes) return fieldStep(instruction, key, state)
     return (r) => {
       r[a] = index(r[b], read(r, c, key), strings)
       return next
@@ -254,11 +267,8 @@ const translations: Readonly<Record<Operation, Translation>> = {
   equal: comparison(areEqual),
   less: comparison(isLess),
   lessOrEqual: comparison((left, right) => !isLess(right, left)),
-  test: (instruction, state) => {
-    const { a, c, next } = instruction
-    const target = targetOfTest(instruction, state)
-    return (r) => (isTrue(r[a]) === (c !== 0) ? target : next + 1)
-  },
+  test: (instruction, state) =>
+    inline(instruction.c === 0 ? 'ifFalse' : 'ifTrue', instruction.a, targetOfTest(instruction, state)),
   testSet: (instruction, state) => {
     const { a, b, c, next } = instruction
     const target = targetOfTest(instruction, state)
@@ -268,10 +278,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
       return target
     }
   },
-  jump:
-    ({ target }) =>
-    () =>
-      target,
+  jump: ({ target }) => inline('jump', 0, target),
 
   // From `a` on, the registers of a numeric loop hold the counter, the limit, the step and the variable.
   forPrepare:
@@ -304,14 +311,8 @@ const translations: Readonly<Record<Operation, Translation>> = {
     }
   },
 
-  call: calling,
+  call: ({ a, b, c }) => inline('call', a, callOperand(b, c)),
   // A tail call runs as an ordinary call, because the next instruction returns all of its results.
-  tailCall: (instruction, state) => calling({ ...instruction, c: 0 }, state),
-  return:
-    ({ a, b }) =>
-    (_, frame) => {
-      frame.first = a
-      if (b !== 0) frame.top = a + b - 1
-      return returned
-    }
+  tailCall: ({ a, b }) => inline('call', a, callOperand(b, 0)),
+  return: ({ a, b }) => inline('return', a, b)
 }

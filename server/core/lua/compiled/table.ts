@@ -25,15 +25,19 @@ const arrayBitsMax = 26
 const double = new Float64Array(1)
 const halves = new Int32Array(double.buffer)
 
+export function hashOfText(text: string): number {
+  let hash = text.length
+  for (let i = text.length - 1; i >= 0; i--) hash ^= (hash << 5) + (hash >>> 2) + text.charCodeAt(i)
+  return hash
+}
+
 function hashOf(key: Key): number {
   if (typeof key === 'number') {
     double[0] = key
     return key === 0 ? 0 : ((halves[0] as number) + (halves[1] as number)) | 0
   }
   burnScan(key.length)
-  let hash = key.length
-  for (let i = key.length - 1; i >= 0; i--) hash ^= (hash << 5) + (hash >>> 2) + key.charCodeAt(i)
-  return hash
+  return hashOfText(key)
 }
 
 const ceilLog2 = (count: number): number => 32 - Math.clz32(count - 1)
@@ -43,6 +47,12 @@ function blank<Item>(count: number): (Item | undefined)[] {
   const items = new Array<Item | undefined>(count)
   for (let i = 0; i < count; i++) items[i] = undefined
   return items
+}
+
+function isFull(array: readonly Value[]): boolean {
+  burn(10 + array.length)
+  for (let i = 0; i < array.length; i++) if (array[i] === undefined) return false
+  return true
 }
 
 const noNodes = new Array<Node | undefined>(0)
@@ -65,9 +75,19 @@ export class Table implements Reference {
     return this.#nodes.length === 0 ? undefined : this.#nodeAt(this.#find(key, hashOf(key)))?.value
   }
 
+  /** `get` for a string whose hash is known. */
+  field(name: string, hash: number): Value {
+    return this.#nodeAt(this.#find(name, hash))?.value
+  }
+
   set(key: Key, value: Value): void {
-    if (this.#isInArray(key)) this.array[(key as number) - 1] = value
-    else {
+    const { array } = this
+    if (this.#isInArray(key)) array[(key as number) - 1] = value
+    else if (this.#nodes.length === 0 && key === array.length + 1 && isFull(array)) {
+      // This is what `#rehash` makes of the most frequent case, a list that grows at its end.
+      this.#resize(1 << ceilLog2(key), 0)
+      array[key - 1] = value
+    } else {
       const hash = hashOf(key)
       const node = this.#nodeAt(this.#find(key, hash))
       if (node === undefined) this.#add({ key, hash, value, next: -1 })

@@ -10,6 +10,11 @@ import { asNumber, Bytes, numberOf, plain, textOf, type Value, withoutNaN } from
 /** The number of values on the stack above which the run is given up. Lua raises an error at about twice as many. */
 const sizeMax = 4_000
 
+function checked(value: Scalar): Scalar {
+  if (typeof value === 'string') burnBytes(value.length)
+  return typeof value === 'number' ? withoutNaN(value) : value
+}
+
 export class ValueStack implements Stack {
   count = 0
   dropsResults = false
@@ -133,8 +138,7 @@ export class ValueStack implements Stack {
   }
 
   push(value: Scalar): void {
-    if (typeof value === 'string') burnBytes(value.length)
-    this.keep(typeof value === 'number' ? withoutNaN(value) : value)
+    this.keep(checked(value))
   }
 
   pushAll(values: readonly Scalar[]): number {
@@ -157,10 +161,9 @@ export class ValueStack implements Stack {
   }
 
   pushTagged(tag: Tag, value: Scalar): void {
-    this.keep(new Table(0, 1))
-    this.keep(tag)
-    this.push(value)
-    this.setField()
+    const table = new Table(0, 1)
+    table.set(tag, checked(value))
+    this.keep(table)
   }
 
   setField(): void {
