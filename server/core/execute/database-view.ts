@@ -2,14 +2,7 @@
 // and counts the work. `execute` calls that function. Requests of clients, transactions, scripts, client sessions and
 // forwarded requests all come here.
 
-import {
-  CacheMiss,
-  heapCosts,
-  type Page,
-  type PageLimits,
-  type PageRange,
-  tableHash
-} from '../../../lib/internal/base.ts'
+import { CacheMiss, heapCosts, type Page, type PageLimits, type PageRange } from '../../../lib/internal/base.ts'
 import {
   type Collection,
   type CollectionStore,
@@ -166,8 +159,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   tableHashOf(key: Key): number {
-    const { fetched } = this.execution
-    return fetched.key === key && fetched.hash >= 0 ? fetched.hash : tableHash(key, 0, key.length)
+    return this.execution.hashOf(key)
   }
 
   read(key: Key, wantsValue = true): Entry | undefined {
@@ -247,7 +239,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     const stored = fetched.key === key && fetched.database === database ? fetched.entry : null
     const entry =
       stored === null
-        ? workspace.get(database, key, wantsValue)
+        ? workspace.get(database, key, wantsValue, execution.hashOf(key))
         : workspace.getOver(database, key, stored, fetched.hash)
     execution.units += 1 + (entry === undefined || !wantsValue ? 0 : entry.value.length >>> 10)
     return entry

@@ -8,7 +8,7 @@
 // For example, SMEMBERS of 100 members ends within its first slice. With 100 000 members it reaches the limit of the
 // attempt, throws `tooLong`, and starts again as a sliced execution.
 
-import { CacheMiss, DiskMiss, fillsHeap, fullHeapText, sliceUnits } from '../../../lib/internal/base.ts'
+import { CacheMiss, DiskMiss, fillsHeap, fullHeapText, sliceUnits, tableHash } from '../../../lib/internal/base.ts'
 import { type Collection, isPaged } from '../../../lib/internal/collections.ts'
 import type { Savepoint, Workspace } from '../../../lib/internal/workspace.ts'
 import type { CommandRequest } from '../../base/protocol/description.ts'
@@ -167,6 +167,8 @@ export class Execution {
   /** It has changed a collection and postponed the save. */
   #hasPostponed = false
   #strings: WholeStrings | undefined
+  #hashedKey: Key | undefined
+  #hash = 0
   readonly #crossSlots: CrossSlots
 
   constructor(runner: Runner, workspace: Workspace, mode: Mode) {
@@ -237,6 +239,16 @@ export class Execution {
     const at = this.#usedIds++
     if (ids[at]?.length !== count) ids[at] = databases.randomBytes(count)
     return ids[at] as Uint8Array
+  }
+
+  /** The `tableHash` of a key. A command asks several times for that of its key. */
+  hashOf(key: Key): number {
+    if (key === this.#hashedKey) return this.#hash
+    const { fetched } = this
+    if (fetched.key === key && fetched.hash >= 0) return fetched.hash
+    this.#hashedKey = key
+    this.#hash = tableHash(key, 0, key.length)
+    return this.#hash
   }
 
   /** @see Keyspace.whole */

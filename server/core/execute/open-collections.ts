@@ -7,7 +7,7 @@
 //    which keys exist, but each other read of the key has to `close` it first.
 // 3. A rollback cannot restore postponed changes. So it has to go back to a savepoint at which there were none.
 
-import { assert, cacheBucketOf, cacheBuckets } from '../../../lib/internal/base.ts'
+import { assert, cacheBuckets } from '../../../lib/internal/base.ts'
 import type { Collection, CollectionType } from '../../../lib/internal/collections.ts'
 import { isSameKey, type Workspace, type Write } from '../../../lib/internal/workspace.ts'
 import { needsOwnSaves } from '../store/signals.ts'
@@ -16,10 +16,19 @@ import { systemDatabase } from '../store/store.ts'
 interface Open {
   readonly database: number
   readonly collection: Collection<unknown>
+  readonly hash: number
+  /** The bytes by which it was last found. A script passes the same buffer again, which saves the comparison. */
+  key: Uint8Array
   /** The number of writes that the workspace had when it was added. */
   readonly since: number
   /** The next one in its bucket. */
   next: Open | undefined
+}
+
+/** @see Execution */
+interface Host {
+  readonly workspace: Workspace
+  hashOf(key: Uint8Array): number
 }
 
 /** It bounds the memory and the length of a bucket. */
@@ -31,8 +40,6 @@ export class OpenCollections {
   #buckets: (Open | undefined)[] | undefined
   /** The last one that was found. A command that has changed it asks for it again. */
   #last: Open | undefined
-  /** The bytes by which it was found. */
-  #lastKey: Uint8Array | undefined
   #count = 0
   /** The writes below this position are known to keep rule 1. */
   #checked = 0
@@ -40,9 +47,9 @@ export class OpenCollections {
   #hasLost = false
   /** Some of them may be saved already. */
   readonly #postponed: Collection<unknown>[] = []
-  readonly #execution: { readonly workspace: Workspace }
+  readonly #execution: Host
 
-  constructor(execution: { readonly workspace: Workspace }) {
+  constructor(execution: Host) {
     this.#execution = execution
   }
 
@@ -72,9 +79,10 @@ export class OpenCollections {
     }
     if (this.#count === 0) this.#checked = since
     this.#buckets ??= new Array(cacheBuckets)
-    const bucket = cacheBucketOf(collection.key)
-    this.#last = this.#buckets[bucket] = { database, collection, since, next: this.#buckets[bucket] }
-    this.#lastKey = collection.key
+    const { key } = collection
+    const hash = this.#execution.hashOf(key)
+    const bucket = bucketOf(hash)
+    this.#last = this.#buckets[bucket] = { database, collection, hash, key, since, next: this.#buckets[bucket] }
     this.#count++
   }
 
@@ -89,10 +97,11 @@ export class OpenCollections {
   close(database: number, key: Uint8Array): void {
     const buckets = this.#buckets
     if (buckets === undefined) return
-    const bucket = cacheBucketOf(key)
+    const hash = this.#execution.hashOf(key)
+    const bucket = bucketOf(hash)
     let before: Open | undefined
     let open = buckets[bucket]
-    for (; open !== undefined && !isOf(open, database, key); open = open.next) before = open
+    for (; open !== undefined && !isOf(open, database, key, hash); open = open.next) before = open
     if (open === undefined) return
     if (open.collection.isPostponed) this.#checkWrites()
     if (before === undefined) buckets[bucket] = open.next
@@ -133,12 +142,15 @@ export class OpenCollections {
 
   #find(database: number, key: Uint8Array): Collection<unknown> | undefined {
     let open = this.#last
-    if (key === this.#lastKey && open?.database === database) return open.collection
-    this.#lastKey = key
-    open = this.#buckets?.[cacheBucketOf(key)]
-    while (open !== undefined && !isOf(open, database, key)) open = open.next
+    if (open?.key === key && open.database === database) return open.collection
+    if (this.#buckets === undefined) return undefined
+    const hash = this.#execution.hashOf(key)
+    open = this.#buckets[bucketOf(hash)]
+    while (open !== undefined && !isOf(open, database, key, hash)) open = open.next
+    if (open === undefined) return undefined
+    open.key = key
     this.#last = open
-    return open?.collection
+    return open.collection
   }
 
   /** A postponed save would replace a write that has broken rule 1. After a swap, writes have other numbers of databases. */
@@ -172,5 +184,7 @@ export class OpenCollections {
   }
 }
 
-const isOf = (open: Open, database: number, key: Uint8Array): boolean =>
-  open.database === database && isSameKey(open.collection.key, key)
+const bucketOf = (hash: number): number => hash & (cacheBuckets - 1)
+
+const isOf = (open: Open, database: number, key: Uint8Array, hash: number): boolean =>
+  open.hash === hash && open.database === database && isSameKey(open.key, key)

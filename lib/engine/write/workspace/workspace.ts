@@ -171,9 +171,10 @@ export class Workspace implements Source {
     return this.#order
   }
 
-  get(space: number, key: Uint8Array, wantsValue = true): Entry | undefined {
+  /** @see KeyIndex.find for `keyHash` */
+  get(space: number, key: Uint8Array, wantsValue = true, keyHash?: number): Entry | undefined {
     const own = this.#inSource(space)
-    const write = this.#set.find(own, key, this.#end)
+    const write = this.#set.find(own, key, this.#end, keyHash)
     return write === undefined ? this.#source.get(own, key, wantsValue) : this.#entryOf(write)
   }
 
