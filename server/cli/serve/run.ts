@@ -54,6 +54,7 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
         printBanner({ ...serving, ...routes, isMapped, isTls, isMember, isEncrypted })
         // V8 optimizes the access to a property for up to four shapes of objects, but there are five types of collections.
         // This comes last, because Node.js cannot use the cached code of its own modules once a flag has changed.
+        // For that reason, and because the flag also changes how the program's own code is optimized, `serve()` sets none.
         setV8Flag('--max-valid-polymorphic-map-count=10')
       },
       onRejoin: () => {
