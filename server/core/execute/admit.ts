@@ -108,6 +108,33 @@ export function admitAlike(first: AdmittedRequest, sent: CommandRequest, access:
   return { name, spelt, args, command, kind, reply: undefined }
 }
 
+/** What all calls of scripts with one name have in common. */
+export type KnownCall = Pick<AdmittedRequest, 'name' | 'spelt' | 'command'> & { readonly mayWrite: boolean }
+
+/** Undefined if the call was refused, or if its arguments have chosen the command. */
+export const knownCallOf = ({ name, spelt, command, reply }: AdmittedRequest): KnownCall | undefined =>
+  reply === undefined && name === command.name && command.subcommands === undefined
+    ? { name, spelt, command, mayWrite: mayWrite(command) }
+    : undefined
+
+/** Whether the state of the server refuses no call of a script. That holds until the event loop continues. */
+export const admitsCalls = ({ access, server: { activity } }: Caller): boolean =>
+  access !== noAccess && !activity.quota.isExceeded && activity.importGuard.phase === undefined
+
+/** Like `admitAlike`, for the call of a script. REQUIRES: `admitsCalls`. */
+export function admitKnown(
+  known: KnownCall,
+  args: Arguments,
+  access: Access,
+  script: ScriptOrigin
+): AdmittedRequest | undefined {
+  const { name, spelt, command } = known
+  if (formRefusal(command, args, script) !== undefined || refusalOf(access, command, args) !== undefined)
+    return undefined
+  if ((script.isReadOnly && known.mayWrite) || command.needsSync?.(args) === true) return undefined
+  return { name, spelt, args, command, kind: command.kind, reply: undefined }
+}
+
 /** A follower forwards EVALSHA as EVAL, which the user need not be allowed to run. */
 const asSent = (command: Command, clientName: string | undefined, caller: Caller): Command =>
   (clientName !== undefined && command.forwardedAs !== undefined && commandOf(clientName, [], caller)) || command

@@ -4,19 +4,20 @@
 // thread costs two switches of threads. A long section (long-sections.ts) runs only short scripts.
 
 import { CacheMiss, checkHeap } from '../../../lib/internal/base.ts'
-import { type Arguments, acceptsCount, keysOf, spellingOf } from '../../base/protocol/description.ts'
+import { type Arguments, acceptsCount, keysOf, spellingOf, wordOf } from '../../base/protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, sizeOf } from '../../base/protocol/reply.ts'
+import type { Access } from '../auth/access.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { isSteps, type ReplyOrSteps, type Steps } from '../commands/base/keyspace.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import type { Script } from '../lua/cache.ts'
-import { Exhausted, GivenUp, type HostRequest, type Invocation } from '../lua/host.ts'
+import { type CommandName, Exhausted, GivenUp, type HostRequest, type Invocation } from '../lua/host.ts'
 import type { SizeLimit } from '../lua/limits.ts'
 import { ScriptCounts } from '../services/statistics/script-counts.ts'
 import { needsLock, tooLong } from '../store/signals.ts'
 import { StoreError } from '../store/store.ts'
-import { admit, commandOf, type ScriptOrigin } from './admit.ts'
+import { admit, admitKnown, admitsCalls, commandOf, type KnownCall, knownCallOf, type ScriptOrigin } from './admit.ts'
 import { type DatabaseView, execute } from './database-view.ts'
 import { retrying, shortUnitsMax } from './execution.ts'
 import { type Popped, withNextKeys } from './next-ids.ts'
@@ -92,6 +93,7 @@ function runShort(calls: Calls, invocation: Invocation): Reply {
   const { lua } = caller.server.scripts
   const workBefore = lua.work
   let popped: Popped | undefined
+  calls.admitOnce()
   try {
     const result = lua.run(caller.user, invocation, (request) => {
       const outcome = calls.answer(request)
@@ -178,6 +180,8 @@ class Calls implements ScriptOrigin {
   readonly #allowsOom: boolean
   readonly #slots: ScriptSlots | undefined
   readonly #counts = new ScriptCounts()
+  /** The rights for the whole run, if `admitOnce` has found that nothing else can refuse a call. */
+  #access: Access | undefined
 
   constructor(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean) {
     this.#slots = outer.ownership && new ScriptSlots(outer.ownership, invocation)
@@ -188,6 +192,12 @@ class Calls implements ScriptOrigin {
     const { statistics } = outer.caller.server
     const counts = this.#counts
     this.db.afterWrite(() => statistics.calledByScript(counts))
+  }
+
+  /** Only for a synchronous run. Between the steps of a long one, the user and the quota may change. */
+  admitOnce(): void {
+    const { caller } = this.db
+    if (admitsCalls(caller)) this.#access = caller.access
   }
 
   /** Counts the command that has just run, if there is one. */
@@ -208,15 +218,22 @@ class Calls implements ScriptOrigin {
     this.last = undefined
     if (request.type === 'log') return this.#log(request)
     const { db } = this
-    const { name, spelt } = spellingOf(request.words[0] as Buffer)
-    const args = request.words.slice(1)
-    if (request.type === 'check') return this.#check(name, args)
-    const admitted = admit({ name, spelt, args }, db.caller, this)
+    const { name, args } = request
+    if (request.type === 'check') return this.#check(wordOf(name.buffer), args)
+    const known = name.meaning as KnownCall | undefined
+    const admitted = (known && this.#access && admitKnown(known, args, this.#access, this)) ?? this.#admit(name, args)
     const refusal = admitted.reply ?? this.#slots?.refusalOf(keysOf(admitted.command, args))
     if (refusal !== undefined) return this.#refuse(admitted, refusal)
     this.last = admitted
     db.version = request.version
     return execute(db, admitted)
+  }
+
+  #admit(word: CommandName, args: Arguments): AdmittedRequest {
+    const { name, spelt } = spellingOf(word.buffer)
+    const admitted = admit({ name, spelt, args }, this.db.caller, this)
+    word.meaning ??= knownCallOf(admitted)
+    return admitted
   }
 
   #refuse({ command }: AdmittedRequest, reply: Reply): Reply {

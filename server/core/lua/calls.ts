@@ -68,17 +68,17 @@ export class Calls {
   #ask(request: HostRequest): Buffer {
     if (request.type !== 'call') {
       this.confirm()
-      if (request.type === 'check') this.#batch = request.words
+      if (request.type === 'check') this.#batch = [request.name.buffer, ...request.args]
       return this.#exchange(request.type === 'log' ? request : { type: 'check', version: 2 })
     }
     if (this.#batch.length >= batchPartsMax || this.#batchBytes >= batchBytesMax) this.#send(batchKinds.full)
-    const { words, version } = request
-    const { name } = spellingOf(words[0] as Buffer)
+    const words = [request.name.buffer, ...request.args]
+    const { name } = spellingOf(request.name.buffer)
     const last = this.#last.get(name)
     for (const word of words) this.#batchBytes += word.length
     const guess = this.#mayGuess && last !== undefined && last.count >= this.#countMin ? last.reply : undefined
     const head = Buffer.allocUnsafe(3 + (guess?.length ?? 0))
-    head.writeUInt16LE(words.length, head.writeUInt8(version))
+    head.writeUInt16LE(words.length, head.writeUInt8(request.version))
     this.#batch.push(head, ...words)
     if (guess !== undefined) {
       head.set(guess, 3)

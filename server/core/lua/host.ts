@@ -4,9 +4,16 @@ import type { Script } from './cache.ts'
 
 export type Version = 2 | 3
 
+/** The first word of a call. A compiled script passes the same object each time that it uses a constant. */
+export interface CommandName {
+  readonly buffer: Buffer
+  /** What the host has found out about the name. Only the host uses it. */
+  meaning?: unknown
+}
+
 export type HostRequest =
   /** `call` runs a command, and `check` asks whether the user may run it. The host may keep the words. */
-  | { readonly type: 'call' | 'check'; readonly words: Buffer[]; readonly version: Version }
+  | { readonly type: 'call' | 'check'; readonly name: CommandName; readonly args: Buffer[]; readonly version: Version }
   | { readonly type: 'log'; readonly level: number; readonly message: string }
 
 export type Host = (request: HostRequest) => Reply

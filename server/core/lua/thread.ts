@@ -47,6 +47,13 @@ const blockMsMax = 0.5
  */
 let keptModule: Promise<unknown> | undefined
 
+const requestOf = (type: 'call' | 'check', words: Buffer[], version: Version): HostRequest => ({
+  type,
+  name: { buffer: words[0] as Buffer, meaning: undefined },
+  args: words.slice(1),
+  version
+})
+
 export class LuaThread {
   readonly exited: Promise<unknown>
   readonly #worker: Worker
@@ -104,7 +111,8 @@ export class LuaThread {
         else if (head.type === 'failed') throw new Error(head.message)
         else if (head.type === 'done')
           return (head.result ?? { kind: 'encoded', bytes: buffers[0], count: 1 }) as Result
-        else mailbox.send(0, [encodeResp([(yield head.type === 'log' ? head : { ...head, words: buffers }) ?? ok], 2)])
+        else
+          mailbox.send(0, [encodeResp([(yield head.type === 'log' ? head : requestOf('check', buffers, 2)) ?? ok], 2)])
       }
     } finally {
       if (isComputing) this.stop()
@@ -119,7 +127,7 @@ export class LuaThread {
       const version = head[0] as Version
       const words = batch.slice(at, at + head.readUInt16LE(1))
       at += words.length
-      const reply = encodeResp([(yield { type: 'call', words, version }) as Reply], version)
+      const reply = encodeResp([(yield requestOf('call', words, version)) as Reply], version)
       if (isGuessIn(head, reply)) rightCount++
       else replies.push(reply)
     }

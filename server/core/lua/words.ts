@@ -2,6 +2,7 @@
 // and to compare their bytes is several times faster than to allocate a buffer. So recent words are shared, and must never change.
 import { allocatorOf } from '../../../lib/internal/base.ts'
 import { bytesOfText, numberText } from '../../base/protocol/number-text.ts'
+import type { CommandName } from './host.ts'
 import type { WordReader } from './libraries/redis.ts'
 import { types } from './stack.ts'
 import { copyOf, type WasmStack } from './wasm-stack.ts'
@@ -37,6 +38,11 @@ export class Words implements WordReader {
     if (!isSame || this.#kept[index]?.length !== length)
       this.#kept[index] = copyOf(bytes, string + 16, length, allocateWord(length))
     return this.#kept[index]
+  }
+
+  nameAt(stack: WasmStack, slot: number): CommandName | undefined {
+    const buffer = this.at(stack, slot)
+    return buffer && { buffer, meaning: undefined }
   }
 
   /** Copies a string into its row. Returns whether it was there already. */

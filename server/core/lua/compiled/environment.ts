@@ -3,7 +3,7 @@
 
 import { bytesOfDigits, bytesOfText } from '../../../base/protocol/number-text.ts'
 import { ok, type Reply } from '../../../base/protocol/reply.ts'
-import type { Host, HostRequest, Invocation } from '../host.ts'
+import type { CommandName, Host, HostRequest, Invocation } from '../host.ts'
 import { bit } from '../libraries/bit.ts'
 import { Cjson } from '../libraries/cjson.ts'
 import { cmsgpack } from '../libraries/cmsgpack.ts'
@@ -143,6 +143,11 @@ class ValueWords implements WordReader {
     if (typeof slot !== 'string') return undefined
     burnBytes(512 + slot.length)
     return slot.length > shortBytes ? Buffer.from(slot, 'latin1') : bytesOfText(slot)
+  }
+
+  nameAt(stack: Stack, slot: Value): CommandName | undefined {
+    const buffer = this.at(stack, slot)
+    return slot instanceof Bytes ? slot : buffer && new Bytes(buffer)
   }
 
   #digitsOf(number: number): Buffer {

@@ -1,6 +1,7 @@
 // The values of a compiled script, and Lua's conversions between them. A number is never NaN, because Lua prints its
 // sign, which JavaScript does not keep.
 import { numberText } from '../../../base/protocol/number-text.ts'
+import type { CommandName } from '../host.ts'
 import type { Reference, Scalar } from '../stack.ts'
 import { burn, burnScan, giveUp } from './fuel.ts'
 
@@ -8,9 +9,10 @@ import { burn, burnScan, giveUp } from './fuel.ts'
  * A string that has a buffer: a constant, an argument, a reply or a short concatenation. Most of them only go to the
  * host, so the text is made when it is first needed. Other strings are plain latin1 strings.
  */
-export class Bytes {
+export class Bytes implements CommandName {
   readonly buffer: Buffer
   readonly length: number
+  meaning: unknown
   #text: string | undefined
 
   constructor(buffer: Buffer, text?: string) {

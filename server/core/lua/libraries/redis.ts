@@ -2,18 +2,25 @@
 
 import { missing, ok } from '../../../base/protocol/reply.ts'
 import { sha1Of } from '../cache.ts'
-import type { Host, Version } from '../host.ts'
+import type { CommandName, Host, Version } from '../host.ts'
 import { pushReply, withoutLineEnd } from '../replies.ts'
 import { type Library, type Slot, type Stack, type Tag, types } from '../stack.ts'
 
 export interface WordReader {
   /** Undefined if the slot holds neither a string nor a number. */
   at(stack: Stack, slot: Slot): Buffer | undefined
+  /** The same for the first word. */
+  nameAt(stack: Stack, slot: Slot): CommandName | undefined
 }
 
 function pushError(stack: Stack, message: string): 1 {
   stack.pushTagged('err', `ERR ${message}`)
   return 1
+}
+
+function isRefused(stack: Stack, message: string): true {
+  pushError(stack, message)
+  return true
 }
 
 function raise(stack: Stack, message: string): never {
@@ -71,23 +78,22 @@ export class RedisLibrary {
   /** Pushes the reply, and returns whether it is an error. */
   #ask(type: 'call' | 'check', stack: Stack): boolean {
     const { count } = stack
-    const words = new Array<Buffer>(count)
+    if (count === 0) return isRefused(stack, 'Please specify at least one argument for this redis lib call')
+    const name = this.#words.nameAt(stack, stack.slot(1))
+    const args = new Array<Buffer>(count - 1)
     let read = 0
-    for (; read < count; read++) {
-      const word = this.#words.at(stack, stack.slot(read + 1))
+    for (; name !== undefined && read < args.length; read++) {
+      const word = this.#words.at(stack, stack.slot(read + 2))
       if (word === undefined) break
-      words[read] = word
+      args[read] = word
     }
     // The arguments may fill the stack.
     if (count > 100) stack.dropArguments()
-    if (count === 0) pushError(stack, 'Please specify at least one argument for this redis lib call')
-    else if (read < count) pushError(stack, 'Lua redis lib command arguments must be strings or integers')
-    else {
-      const reply = this.#host({ type, words, version: this.version })
-      // Creating the table for an OK reply takes longer than running a simple command.
-      return pushReply(stack, reply === ok && stack.dropsResults === true ? missing : reply, this.version)
-    }
-    return true
+    if (name === undefined || read < args.length)
+      return isRefused(stack, 'Lua redis lib command arguments must be strings or integers')
+    const reply = this.#host({ type, name, args, version: this.version })
+    // Creating the table for an OK reply takes longer than running a simple command.
+    return pushReply(stack, reply === ok && stack.dropsResults === true ? missing : reply, this.version)
   }
 
   #log(stack: Stack): 0 {

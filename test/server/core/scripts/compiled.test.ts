@@ -22,7 +22,7 @@ import { campaign, seedOf } from '../../../support/campaign.ts'
 import { requestOf } from '../../support/raw-client.ts'
 import { generatedScripts } from './generated.ts'
 import { generatedPrograms, tablePrograms } from './programs.ts'
-import { longPrefix, start } from './support.ts'
+import { longPrefix, start, wordsOf } from './support.ts'
 
 const interpreter = new Interpreter(await loadModule('short'))
 const hot = new HotScripts(1)
@@ -59,8 +59,10 @@ function observed(runner: Pick<HotScripts, 'run'>, invocation: Invocation): { re
   const host: Host = (request) => {
     if (request.type === 'log') requests.push(`log ${request.level} ${request.message}`)
     else
-      requests.push([request.type, request.version, ...request.words.map((word) => word.toString('latin1'))].join('|'))
-    return request.type === 'log' ? ok : answer(request.words)
+      requests.push(
+        [request.type, request.version, ...wordsOf(request).map((word) => word.toString('latin1'))].join('|')
+      )
+    return request.type === 'log' ? ok : answer(wordsOf(request))
   }
   try {
     const reply = runner.run(invocation, host)
@@ -183,7 +185,7 @@ test('the host gets the buffers of arguments and replies, and one buffer for eac
   const value = Buffer.from('value')
   const source = "local key = KEYS[1] .. 1 redis.call('get', KEYS[1], key, redis.call('get', KEYS[1], key))"
   hot.run(invocationOf(source), (request) => {
-    if (request.type === 'call') seen.push(request.words)
+    if (request.type === 'call') seen.push(wordsOf(request))
     return valueReply(value)
   })
   const expected = [seen[0]?.[0], keys[0], seen[0]?.[2], value]

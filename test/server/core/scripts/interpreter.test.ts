@@ -4,12 +4,13 @@ import { ok, type Reply, valueReply } from '../../../../server/base/protocol/rep
 import { encodeResp } from '../../../../server/base/protocol/resp-encoder.ts'
 import { type Script, ScriptCache } from '../../../../server/core/lua/cache.ts'
 import { scriptOfFunction, scriptOfLibrary } from '../../../../server/core/lua/function-library.ts'
-import { Exhausted, type Host, type Invocation } from '../../../../server/core/lua/host.ts'
+import { Exhausted, type Host, type HostRequest, type Invocation } from '../../../../server/core/lua/host.ts'
 import { Interpreter } from '../../../../server/core/lua/interpreter.ts'
 import { scriptLimitsOf } from '../../../../server/core/lua/limits.ts'
 import { loadModule } from '../../../../server/core/lua/sandbox.ts'
 import { finish, LuaThread } from '../../../../server/core/lua/thread.ts'
 import { keepsCaller } from '../../../support/garbage.ts'
+import { wordsOf } from './support.ts'
 
 const modules = { short: await loadModule('short'), long: await loadModule('long') }
 const compiler = new Interpreter(modules.long)
@@ -113,7 +114,7 @@ test.each(['short', 'long'] as const)('each %s call finds its library as it was 
 test('a short script can make thousands of calls, whose words stay unchanged', () => {
   const words: Buffer[] = []
   start()("for i = 1, 3000 do redis.call('del', 'key:' .. i) end", (request) => {
-    if (request.type === 'call') words.push(request.words[1] as Buffer)
+    if (request.type === 'call') words.push(request.args[0] as Buffer)
     return ok
   })
   expect(words.map(String)).toEqual(Array.from({ length: 3_000 }, (_, i) => `key:${i + 1}`))
@@ -182,7 +183,7 @@ test('the thread passes words of any size, and runs the next script after an aba
       const steps = thread.run('ada', echo)
       let step = steps.next()
       for (; step.value instanceof Promise; step = steps.next()) await step.value
-      expect((step.value as { words: Buffer[] }).words[1]?.equals(word)).toBe(true)
+      expect((step.value as { args: Buffer[] }).args[0]?.equals(word)).toBe(true)
       step = abandons ? steps.return(valueReply(word)) : steps.next(valueReply(word))
       expect(shown(step.done ? step.value : await finish(steps))).toBe(shown(valueReply(word)))
     }
@@ -215,7 +216,7 @@ test('the host sees exactly the calls of a long script, although the thread gues
   let step = steps.next()
   while (!step.done) {
     const request = await step.value
-    const words = step.value instanceof Promise ? undefined : ((request as { words?: Buffer[] }).words ?? ['log'])
+    const words = step.value instanceof Promise ? undefined : wordsOf(request as HostRequest)
     if (words !== undefined) seen.push(words.join(' '))
     step = steps.next({ kind: 'integer', value: missed.includes(Number(words?.[1])) ? 0 : 1 })
   }

@@ -1,5 +1,6 @@
 // Servers and pieces of Lua for the tests of scripts.
 import { defaultLimits } from '../../../../server/core/connection/limits.ts'
+import type { HostRequest } from '../../../../server/core/lua/host.ts'
 import type { Server, ServerOptions } from '../../../../server/start/server.ts'
 import { connectTo } from '../../support/ask.ts'
 import { databaseStore, served } from '../../support/served.ts'
@@ -32,3 +33,6 @@ export async function start(options: Partial<ServerOptions> = {}) {
 }
 
 export const eventually = { timeout: 120_000, interval: 5 }
+
+export const wordsOf = (request: HostRequest): Buffer[] =>
+  request.type === 'log' ? [Buffer.from('log')] : [request.name.buffer, ...request.args]

@@ -49,7 +49,7 @@ function replaceWorker(lua: Lua, ended: Promise<void>): void {
   lua.runLong = function* (user, invocation) {
     if (invocation.args.length === 0) return yield* runLong(user, invocation)
     let stopReason: unknown
-    yield { type: 'call', words: [Buffer.from('INCR'), ...invocation.keys], version: 2 }
+    yield { type: 'call', name: { buffer: Buffer.from('INCR') }, args: [...invocation.keys], version: 2 }
     yield new Promise<void>((resolve) => {
       void ended.then(resolve)
       lua.stop = (reason) => {
