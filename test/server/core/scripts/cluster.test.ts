@@ -1,10 +1,13 @@
 // Scripts and shard channels in a cluster.
 import { describe, expect, test, vi } from 'vitest'
+import { deadlines, msOf } from '../../../../server/base/topology/deadlines.ts'
+import { tickMs } from '../../../../server/cluster/member/timing.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { ServedMembers } from '../../cluster/support/served-members.ts'
 import { startCluster } from '../../cluster/support/steered-cluster.ts'
 import { requestOf } from '../../support/raw-client.ts'
 import { databaseStore } from '../../support/served.ts'
+import { turns } from '../../support/turns.ts'
 import { eventually, longPrefix, neverBusy, start, threads } from './support.ts'
 
 async function startGroup(forwardsWrites: boolean) {
@@ -72,7 +75,14 @@ describe('a script without an end that a follower has forwarded', () => {
     const { group } = await startCluster(() => ({ forwardsWrites: true }))
     const { running } = await begin(group)
     const waiting = (await group.connect(3))('INCR k')
-    expect(await (await group.connect(1))('FAILOVER')).toBe('+OK')
+    const failover = (await group.connect(1))('FAILOVER')
+    await expect.poll(() => group.server(1).view.cluster?.view.isHandingOver, eventually).toBe(true)
+    // The handover first waits for the writes that the leader has accepted.
+    for (let ms = 0; ms < msOf(deadlines.acceptedWrites); ms += tickMs) {
+      group.members.tick()
+      await turns(20)
+    }
+    expect(await failover).toBe('+OK')
     expect(await running).toContain('has lost the leadership. Nothing was written.')
     expect(await waiting).toBe(':1')
   })
