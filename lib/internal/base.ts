@@ -31,7 +31,7 @@ export {
   supports
 } from '../base/features.ts'
 export { type Fields, fieldsOf, isCount, isObject } from '../base/fields.ts'
-export { cacheBucketOf, cacheBuckets, fnv1a, keyHash, tableHash } from '../base/hash.ts'
+export { cacheBuckets, fnv1a, keyHash, tableHash } from '../base/hash.ts'
 export { checkHeap, fillsHeap, fullHeapText, heapBytesMax, heapCosts } from '../base/heap.ts'
 export { hedged } from '../base/hedged.ts'
 export {

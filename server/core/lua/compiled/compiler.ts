@@ -1,5 +1,5 @@
-// Compiles the bytecode of a script to closures and inline instructions (calls.ts). No source text is generated. An instruction
-// outside of the subset gives a run up only if the run reaches it. `r` is the array of registers.
+// Compiles the bytecode of a script to closures and inline instructions (calls.ts). No source text is generated. An
+// instruction outside of the subset gives a run up only if the run reaches it. `r` is the array of registers.
 import { ownCopy } from '../../../../lib/internal/base.ts'
 import type { Scalar } from '../stack.ts'
 import { type Instruction, type Operation, type Prototype, prototypeOf } from './bytecode.ts'
@@ -34,6 +34,8 @@ type Translation = (instruction: Instruction, state: FunctionState) => Step | nu
 const firstConstant = 256
 /** The number of items of a table constructor that one `setList` stores. */
 const itemsPerGroup = 50
+/** The longest name for `fieldStep`, which burns no fuel for hashing and comparing it. */
+const fieldBytesMax = 64
 
 export const compile = (bytecode: string, environment: Environment): Code =>
   codeOf(prototypeOf(bytecode), [], { environment, strings: new Map() })
@@ -223,7 +225,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
           object instanceof Table && key <= object.array.length ? object.array[key - 1] : index(object, key, strings)
         return next
       }
-    if (key instanceof Bytes) return fieldStep(instruction, key, state)
+    if (key instanceof Bytes && key.length <= fieldBytesMax) return fieldStep(instruction, key, state)
     return (r) => {
       r[a] = index(r[b], read(r, c, key), strings)
       return next

@@ -75,7 +75,7 @@ export class Table implements Reference {
     return this.#nodes.length === 0 ? undefined : this.#nodeAt(this.#find(key, hashOf(key)))?.value
   }
 
-  /** `get` for a string whose hash is known. */
+  /** `get` for a short string whose hash is known. */
   field(name: string, hash: number): Value {
     return this.#nodeAt(this.#find(name, hash))?.value
   }

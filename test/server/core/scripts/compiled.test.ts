@@ -171,6 +171,11 @@ test.each([
   expect(hot.run(invocationOf(source), () => ok)).toBeUndefined()
 })
 
+test('the fuel pays for comparing the long name of a field', () => {
+  const source = `local t = {[('x'):rep(10000)] = 1} for _ = 1, 10000 do local _ = t.${'x'.repeat(10_000)} end return 1`
+  expect(hot.run(invocationOf(source), () => ok)).toBeUndefined()
+})
+
 test('a run finds nothing of the one before', () => {
   const source =
     'local seen = {KEYS[3] or 0, cjson.encode(1 / 3)} KEYS[3] = 1 cjson.encode_number_precision(2) return seen'
