@@ -58,7 +58,8 @@ describe('over three members', () => {
         expect(['done', 'OUTCOME_UNKNOWN']).toContain(outcome)
         if (outcome === 'done') acknowledged++
         else unknown++
-        expect(Number(await client.get('n'))).toBeGreaterThanOrEqual(acknowledged)
+        const before = acknowledged
+        expect(Number(await client.get('n'))).toBeGreaterThanOrEqual(before)
       }
     }
     let isOver = false

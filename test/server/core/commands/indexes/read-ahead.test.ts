@@ -125,10 +125,12 @@ test('a member reads ahead too, and leaves out what has expired', async () => {
   const call = await callOf(cluster.port(1))
   const rows = rowsOf(20)
   await fill(call, rows)
-  await call('EXPIRE', keyOf(0), 5)
+  // The time of the cluster runs on while the test waits for a reply.
+  await call('EXPIRE', keyOf(0), 1_000_000)
   const lookups = watchLookups()
   expect(await allPages(call)).toEqual(evenOf(rows))
   expect(lookups()).toEqual([])
+  await call('EXPIRE', keyOf(0), 5)
   await cluster.pass(6)
   expect(await allPages(call)).toEqual(evenOf(rows).slice(1))
 })
