@@ -5,9 +5,10 @@
 // one request, comes from a run without that limit, and bounds the rate on any number of cores.
 
 import { spawnSync } from 'node:child_process'
-import { mkdirSync } from 'node:fs'
+import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { makeCertificates } from '../../scripts/support/certificates.mjs'
 import { steadyPorts } from '../../scripts/support/ports.mjs'
 import { serving, spawnVarve, startRedisProcess } from '../../scripts/support/servers.mjs'
 import { kvrocksProgram, startKvrocks } from '../support/kvrocks.mjs'
@@ -18,7 +19,7 @@ import { encode } from '../support/watched-server.mjs'
 import { withCrowd } from './cores/crowd.mjs'
 import { cpuUsOfThreads, throttleThreads, whyNoThrottle } from './cores/threads.mjs'
 
-const [fewThreads, manyThreads] = [1, 4]
+const [fewThreads, manyThreads] = [1, 8]
 const share = 8
 const clients = sized(900, 20)
 const keys = sized(100_000, 100)
@@ -31,7 +32,7 @@ const resp = {
   INCR: (i) => encode(['INCR', `n:${i}`]),
   HSET: (i) => encode(['HSET', `h:${i}`, 'name', value])
 }
-const gainsMin = { SET: 2, GET: 2, INCR: 2, HSET: 1.6 }
+const gainsMin = { SET: 2.5, GET: 3, INCR: 2.5, HSET: 2 }
 
 async function using(server, work) {
   try {
@@ -41,12 +42,21 @@ async function using(server, work) {
   }
 }
 
-const withVarve = async (directory, threads, work) =>
-  using(await serving(spawnVarve(['--port', '0', '--data-dir', directory, '--io-threads', `${threads}`])), work)
+const withVarve = async (directory, threads, work, env = {}) =>
+  using(await serving(spawnVarve(['--port', '0', '--data-dir', directory, '--io-threads', `${threads}`], { env })), work)
+
+function withTls(directory, threads, work) {
+  const fileOf = (name) => join(directory, 'certs', `${name}.pem`)
+  makeCertificates(join(directory, 'certs'), ['127.0.0.1'])
+  const env = { VARVE_TLS_CERT: fileOf('cert'), VARVE_TLS_KEY: fileOf('key') }
+  const ca = readFileSync(fileOf('ca'))
+  return withVarve(join(directory, 'data'), threads, (server) => work({ ...server, ca }), env)
+}
 
 /** `within` starts the server, and passes its port and process to `work`. */
 const servers = {
   varve: { requests: resp, within: withVarve },
+  tls: { requests: { SET: resp.SET, GET: resp.GET }, within: withTls },
   line: { requests: { PUT: (i) => `PUT k:${i} ${value}\n`, GET: (i) => `GET k:${i}\n` }, within: withVarve },
   leader: {
     requests: { SET: resp.SET, GET: resp.GET },
@@ -84,8 +94,8 @@ const servers = {
 }
 
 /** It begins to measure after at least `warmUps` replies. */
-async function measureLoad({ port, pid }, requests, seconds, warmUps = 0) {
-  return await withCrowd(port, clients, requests, async (answered) => {
+async function measureLoad({ pid, ...address }, requests, seconds, warmUps = 0) {
+  return await withCrowd(address, clients, requests, async (answered) => {
     await sleep(500 * seconds)
     while (answered() < warmUps) await sleep(20)
     const before = { count: answered(), ms: performance.now(), cpuUs: cpuUsOfThreads(pid) }

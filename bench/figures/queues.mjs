@@ -1,11 +1,11 @@
-// BullMQ on Redis, in one process with varve, and on a cluster of three members. Each measurement has new processes, so the
-// figures include the time that they need to warm up. The medians of three rounds count. Needs Debian's redis-server.
+// BullMQ on Redis, in one process with varve, on a server, and on a cluster of three members. Each measurement has new processes,
+// so the figures include the time that they need to warm up, unless the server is `warm`. The medians of three rounds count. Needs Debian's redis-server.
 
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { steadyPorts } from '../../scripts/support/ports.mjs'
-import { startRedisProcess } from '../../scripts/support/servers.mjs'
+import { serving, spawnVarve, startRedisProcess } from '../../scripts/support/servers.mjs'
 import { runJobs } from '../support/child.mjs'
 import { withNodes } from '../support/nodes.mjs'
 import { floor, hundredths, limit, median, printRows } from '../support/report.mjs'
@@ -22,6 +22,16 @@ async function onRedis(directory, count) {
   }
 }
 
+const onServer = (isWarm) => async (directory, count) => {
+  const server = await serving(spawnVarve(['--port', '0', '--data-dir', directory]))
+  try {
+    if (isWarm) await runJobs({ count, ports: [server.port] })
+    return await runJobs({ count, ports: [server.port] })
+  } finally {
+    await server.end('SIGTERM')
+  }
+}
+
 const onCluster = (isAtLeader) => (directory, count) =>
   withNodes(directory, async (nodes) => {
     const leader = await nodes.leader()
@@ -32,8 +42,17 @@ const onCluster = (isAtLeader) => (directory, count) =>
 const setups = {
   redis: onRedis,
   connection: (path, count) => runJobs({ count, path, ports: [] }),
+  server: onServer(false),
+  warm: onServer(true),
   leader: onCluster(true),
   follower: onCluster(false)
+}
+
+const floors = {
+  server: { name: 'a new server', share: 0.4 },
+  warm: { name: 'a warm server', share: 0.5 },
+  leader: { name: 'three members, client at the leader', share: 0.4 },
+  follower: { name: 'three members, client at the follower', share: 0.4 }
 }
 
 export async function run({ entries, directory, only = Object.keys(setups), UsageError }) {
@@ -61,6 +80,6 @@ export async function run({ entries, directory, only = Object.keys(setups), Usag
   const limitOf = (name) =>
     name === 'connection'
       ? limit('processor time through connection', ratioOf(name, 'micros'), 1, 'times that of BullMQ and Redis')
-      : floor(`three members, client at the ${name}`, ratioOf(name, 'rate'), 0.4, 'of the jobs of one Redis')
+      : floor(floors[name].name, ratioOf(name, 'rate'), floors[name].share, 'of the jobs of one Redis')
   return { results, limits: only.filter((name) => name !== 'redis').map(limitOf) }
 }

@@ -2,6 +2,7 @@
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { connect as connectTls, createSecureContext } from 'node:tls'
 
 const [minus, lineFeed] = Buffer.from('-\n')
 /** The step through the requests. It is a prime, so all of them are sent. */
@@ -11,13 +12,14 @@ const stride = 7919
  * Runs the work meanwhile, and passes it a function that counts the replies so far. Rejects if a reply is an error.
  * REQUIRES: each reply is short enough to arrive in one piece.
  *
- * @param {number} port
+ * @param {{ port: number, ca?: Buffer }} server With `ca`, the connections use TLS.
  * @param {number} count of the connections
  * @param {readonly Buffer[]} requests
  */
-export async function withCrowd(port, count, requests, work) {
+export async function withCrowd({ port, ca }, count, requests, work) {
   const buffer = Buffer.alloc(4096)
   const sockets = []
+  const secureContext = ca && createSecureContext({ ca })
   let [answered, next] = [0, 0]
   const { promise: failed, reject: fail } = Promise.withResolvers()
   const send = (socket) => {
@@ -31,15 +33,16 @@ export async function withCrowd(port, count, requests, work) {
       answered++
       send(socket)
     }
-    const socket = connect({ host: '127.0.0.1', port, noDelay: true, onread: { buffer, callback } })
+    const options = { host: '127.0.0.1', port, noDelay: true, onread: { buffer, callback } }
+    const socket = ca === undefined ? connect(options) : connectTls({ ...options, secureContext })
     sockets.push(socket.on('error', fail))
-    await once(socket, 'connect')
+    await once(socket, ca === undefined ? 'connect' : 'secureConnect')
   }
   try {
     while (sockets.length < count) await Promise.race([open(), failed])
     sockets.forEach(send)
     return await Promise.race([work(() => answered), failed])
   } finally {
-    for (const socket of sockets) socket.resetAndDestroy()
+    for (const socket of sockets) socket[ca === undefined ? 'resetAndDestroy' : 'destroy']()
   }
 }

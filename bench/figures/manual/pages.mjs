@@ -29,6 +29,8 @@ const titles = {
   popular: 'gets of popular keys, 64 in flight',
   mixed: 'popular keys, half of them puts, 64 in flight',
   jobs: 'jobs of BullMQ, with varve in its process',
+  'jobs.new': 'jobs of BullMQ, on a new server',
+  'jobs.warm': 'jobs of BullMQ, on a server that has run as many before',
   killed: 'its process is killed',
   silent: 'it stops answering, as when its machine fails'
 }
@@ -77,7 +79,7 @@ const summaryLines = {
     'counters, collections, scripts, BullMQ': ({ rival }) => rival === 'Redis',
     'more data than memory': () => true
   },
-  'a model of a server with 4 I/O threads': { 'GET, SET, INCR, HSET': () => true },
+  'a model of a server with 8 I/O threads': { 'GET, SET, INCR, HSET': () => true },
   cluster: { 'writes and reads': () => true }
 }
 
@@ -94,7 +96,7 @@ function summary(sections) {
   const parts = {
     library: [...libraryRows(sections), ...rowsOf('beyond_memory')],
     server: rowsOf('server', 'queue', 'large_server'),
-    'a model of a server with 4 I/O threads': coresRows(sections),
+    'a model of a server with 8 I/O threads': coresRows(sections),
     cluster: rowsOf('cluster')
   }
   const lines = Object.entries(summaryLines).flatMap(([part, takes]) => {
@@ -231,7 +233,7 @@ function cores(sections) {
   if (sections.cores === undefined) return unmeasured('cores')
   const { share, clients, threads, results } = sections.cores
   const [few, many] = threads
-  const names = { varve: 'varve', line: 'varve, line protocol', leader: 'varve, leader of three', ...rivalsOfCores }
+  const names = { varve: 'varve', tls: 'varve, TLS', line: 'varve, line protocol', leader: 'varve, leader of three', ...rivalsOfCores }
   const order = unique(results.map(({ command }) => command))
   const rows = results
     .toSorted((a, b) => order.indexOf(a.command) - order.indexOf(b.command))

@@ -80,9 +80,11 @@ const queue = {
   needs: () => [program('redis-server'), npmPackage('bullmq')],
   measure(bench) {
     const entries = 10_000
-    const { results } = bench(['queues'], { only: 'connection', entries })
+    const { results } = bench(['queues'], { only: 'connection,server,warm', entries })
     const rateOf = (setup) => results.find(({ name }) => name === setup)['jobs/s']
-    return { entries, rows: [{ name: 'jobs', varve: rateOf('connection'), rival: 'Redis', other: rateOf('redis') }] }
+    const setups = Object.entries({ jobs: 'connection', 'jobs.new': 'server', 'jobs.warm': 'warm' })
+    const rows = setups.map(([name, setup]) => ({ name, varve: rateOf(setup), rival: 'Redis', other: rateOf('redis') }))
+    return { entries, rows }
   }
 }
 
