@@ -768,12 +768,12 @@ declare namespace native {
   // See native/net/reactor.h. Functions for a connection that is closed or unknown do nothing, and return 0 or ''.
   /**
    * Calls `callback` when takeEvents has events. Keeps the process alive from `listen` until `release`, which closes
-   * all connections. This many I/O threads take the calls of `writeParts` that have at least `partsMin` parts.
-   * UNSUPPORTED: the system has no epoll.
+   * all connections. UNSUPPORTED: the system has no epoll.
    */
-  function openReactor(callback: () => void, threads: number, partsMin: number): Reactor
-  /** What the I/O threads have done so far. */
-  function ioThreadCounts(reactor: Reactor): { started: number; sends: number; reads: number; cpuMicros: number }
+  function openReactor(callback: () => void): Reactor
+  function descriptorOf(reactor: Reactor): number
+  /** Whether the reactor with this descriptor has events. Any thread may ask. */
+  function hasEvents(descriptor: number): boolean
   /**
    * `address` is numeric, or the absolute path of a Unix socket. Port 0: the system chooses one. Returns "address port"
    * of the listening socket.
@@ -784,8 +784,8 @@ declare namespace native {
    * Receives data into `buffer` from offset `from` on, and fills `events`: the number of events, the number of received
    * bytes, and 1 if there may be more; then three numbers for each event: connection, kind, detail.
    * Kinds: 1 accepted; 2 data (detail: its length); 3 the client has closed its sending side; 4 all bytes are sent;
-   * 5 the connection is gone (detail: errno or 0); 6 a client could not be accepted (detail: errno); 7 the kernel has
-   * refused bytes to an I/O thread.
+   * 5 the connection is gone (detail: errno or 0); 6 a client could not be accepted (detail: errno); 7 the client of
+   * a lent connection has hung up.
    * Without 16 KiB of room in `buffer` nothing is received.
    */
   function takeEvents(reactor: Reactor, buffer: Uint8Array, from: number, events: Int32Array): void
@@ -793,10 +793,9 @@ declare namespace native {
   /**
    * Writes to many connections at once. `parts` has two numbers for each of `count` connections: its number, and the
    * offset in `bytes` where its part ends. The offset is replaced by the number of bytes that the connection keeps
-   * because the kernel has refused them. Returns whether any parts were left to I/O threads.
+   * because the kernel has refused them.
    */
-  function writeParts(reactor: Reactor, bytes: Uint8Array, parts: Uint32Array, count: number): boolean
-  /** Those bytes, and the ones that wait for an I/O thread. */
+  function writeParts(reactor: Reactor, bytes: Uint8Array, parts: Uint32Array, count: number): void
   function waitingBytes(reactor: Reactor, connection: number): number
   function setReading(reactor: Reactor, connection: number, on: boolean): void
   /** TCP keepalive after at most 32 767 seconds of silence; 0 turns it off. */
@@ -805,6 +804,15 @@ declare namespace native {
   function corkConnection(reactor: Reactor, connection: number): void
   /** Returns the number of refused bytes, as `writeConnection` does. */
   function finishConnection(reactor: Reactor, connection: number): number
+  /**
+   * Leaves receiving and sending to another thread. Returns the descriptor, which stays open until `closeConnection`, or
+   * -1 if the connection has failed or still has bytes to send.
+   */
+  function lendConnection(reactor: Reactor, connection: number): number
+  /** Returns a connection on a descriptor of `lendConnection`. Closing it leaves the descriptor open. */
+  function borrowConnection(reactor: Reactor, descriptor: number): number
+  /** A further descriptor of the socket, which the caller has to close. */
+  function duplicateSocket(descriptor: number): number
   function closeConnection(reactor: Reactor, connection: number): void
   function addressesOf(reactor: Reactor, connection: number): string
 }

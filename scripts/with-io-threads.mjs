@@ -1,5 +1,5 @@
-// Runs a script so that each server has four I/O threads, which send all its short replies. Otherwise few tests would
-// have enough clients to wake a thread. This includes the servers of child processes.
+// Runs a script so that each server starts three I/O threads at once, and lends them every socket. Otherwise few tests
+// would have enough load to start one. This includes the servers of child processes.
 //
 //   node scripts/with-io-threads.mjs scripts/test.mjs test/server   those tests, after `npm run build`
 import { helpIfAsked } from './support/help.mjs'

@@ -85,6 +85,7 @@ export {
 } from '../base/source.ts'
 export type { Spans } from '../base/spans.ts'
 export { runSteps } from '../base/steps.ts'
+export { threadState } from '../base/thread-state.ts'
 export { type ToArray, toArray } from '../base/to-array.ts'
 export { isUrl, urlFault } from '../base/urls.ts'
 export { storable } from '../bytes/storable.ts'

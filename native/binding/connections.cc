@@ -52,9 +52,8 @@ napi_value WriteParts(napi_env env, napi_callback_info info) {
       return ThrowInvalid(env, "parts", "must be in order, and within the bytes");
   }
   auto* const typed = reinterpret_cast<net::Reactor::Part*>(parts);
-  napi_value is_queued = nullptr;
-  napi_get_boolean(env, handle->reactor().WriteParts(bytes.data(), typed, count), &is_queued);
-  return is_queued;
+  handle->reactor().WriteParts(bytes.data(), typed, count);
+  return nullptr;
 }
 
 napi_value Waiting(napi_env env, napi_callback_info info) {
@@ -91,6 +90,32 @@ napi_value Finish(napi_env env, napi_callback_info info) {
   return MakeNumber(env, uint64_t{reactor ? reactor->Finish(arguments.number) : 0});
 }
 
+napi_value Lend(napi_env env, napi_callback_info info) {
+  ConnectionArguments<2> arguments(env, info);
+  if (arguments.failed()) return nullptr;
+  net::Reactor* reactor = arguments.reactor();
+  return MakeInteger(env, reactor ? reactor->Lend(arguments.number) : -1);
+}
+
+napi_value Borrow(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  ReactorHandle* handle = arguments.Handle<ReactorHandle>(0, "reactor");
+  const int fd = static_cast<int>(arguments.Integer(1, "descriptor", INT32_MAX));
+  if (arguments.failed()) return nullptr;
+  uint32_t number = 0;
+  const Status borrowed = handle->reactor().Borrow(fd, &number);
+  return borrowed.ok() ? MakeNumber(env, uint64_t{number}) : Throw(env, borrowed);
+}
+
+napi_value Duplicate(napi_env env, napi_callback_info info) {
+  Arguments<1> arguments(env, info);
+  const int fd = static_cast<int>(arguments.Integer(0, "descriptor", INT32_MAX));
+  if (arguments.failed()) return nullptr;
+  int copy = -1;
+  const Status duplicated = net::Duplicate(fd, &copy);
+  return duplicated.ok() ? MakeInteger(env, copy) : Throw(env, duplicated);
+}
+
 napi_value Close(napi_env env, napi_callback_info info) {
   ConnectionArguments<2> arguments(env, info);
   if (net::Reactor* reactor = arguments.reactor()) reactor->Close(arguments.number);
@@ -109,6 +134,9 @@ constexpr Export kConnectionExports[] = {{"writeConnection", WriteConnection},
                                          {"waitingBytes", Waiting},
                                          {"setReading", SetReading},
                                          {"finishConnection", Finish},
+                                         {"lendConnection", Lend},
+                                         {"borrowConnection", Borrow},
+                                         {"duplicateSocket", Duplicate},
                                          {"closeConnection", Close},
                                          {"addressesOf", Addresses},
                                          {"corkConnection", Cork},

@@ -3,10 +3,10 @@
 
 namespace varve::binding {
 
-Status ReactorHandle::Open(napi_env env, napi_value callback, net::Reactor::Threads threads,
+Status ReactorHandle::Open(napi_env env, napi_value callback,
                            std::shared_ptr<ReactorHandle>* result) {
   std::unique_ptr<net::Reactor> reactor;
-  VARVE_TRY(net::Reactor::Open(threads, &reactor));
+  VARVE_TRY(net::Reactor::Open(&reactor));
   std::shared_ptr<ReactorHandle> handle(new ReactorHandle(env, std::move(reactor)));
   if (napi_create_reference(env, callback, 1, &handle->callback_) != napi_ok) {
     return Status(Code::kIoError, "Node.js did not provide its event loop");

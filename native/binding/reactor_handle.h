@@ -16,8 +16,7 @@ namespace varve::binding {
 
 class ReactorHandle : public std::enable_shared_from_this<ReactorHandle> {
  public:
-  static Status Open(napi_env env, napi_value callback, net::Reactor::Threads threads,
-                     std::shared_ptr<ReactorHandle>* result);
+  static Status Open(napi_env env, napi_value callback, std::shared_ptr<ReactorHandle>* result);
   ~ReactorHandle();
   ReactorHandle(const ReactorHandle&) = delete;
   ReactorHandle& operator=(const ReactorHandle&) = delete;

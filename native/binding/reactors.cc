@@ -14,20 +14,16 @@ namespace {
 // then three numbers for each event.
 constexpr size_t kHead = 3;
 constexpr size_t kEach = sizeof(net::Event) / sizeof(int32_t);
-constexpr uint64_t kIoThreadsMax = 127;
 
 napi_value OpenReactor(napi_env env, napi_callback_info info) {
-  Arguments<3> arguments(env, info);
-  net::Reactor::Threads threads;
-  threads.count = arguments.Integer(1, "threads", kIoThreadsMax);
-  threads.parts_min = arguments.Integer(2, "partsMin", UINT32_MAX);
+  Arguments<1> arguments(env, info);
   if (arguments.failed()) return nullptr;
   napi_valuetype type = napi_undefined;
   if (napi_typeof(env, arguments[0], &type) != napi_ok || type != napi_function) {
     return ThrowInvalid(env, "callback", "must be a function");
   }
   std::shared_ptr<ReactorHandle> handle;
-  const Status opened = ReactorHandle::Open(env, arguments[0], threads, &handle);
+  const Status opened = ReactorHandle::Open(env, arguments[0], &handle);
   if (!opened.ok()) return Throw(env, opened);
   return GiveHandle(&arguments.environment(), std::move(handle));
 }
@@ -75,24 +71,23 @@ napi_value Take(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
-napi_value ThreadCounts(napi_env env, napi_callback_info info) {
+napi_value DescriptorOf(napi_env env, napi_callback_info info) {
   Arguments<1> arguments(env, info);
   ReactorHandle* handle = arguments.Handle<ReactorHandle>(0, "reactor");
-  if (arguments.failed()) return nullptr;
-  const net::Reactor::ThreadCounts counts = handle->reactor().thread_counts();
-  ObjectBuilder object(env);
-  object.Number("started", counts.started);
-  object.Number("sends", counts.sends);
-  object.Number("reads", counts.reads);
-  object.Number("cpuMicros", counts.cpu_micros);
-  return object.value();
+  return arguments.failed() ? nullptr : MakeInteger(env, handle->reactor().fd());
 }
 
-constexpr Export kReactorExports[] = {{"openReactor", OpenReactor},
-                                      {"listen", Listen},
-                                      {"stopListening", StopListening},
-                                      {"takeEvents", Take},
-                                      {"ioThreadCounts", ThreadCounts}};
+napi_value HasEvents(napi_env env, napi_callback_info info) {
+  Arguments<1> arguments(env, info);
+  const int fd = static_cast<int>(arguments.Integer(0, "descriptor", INT32_MAX));
+  napi_value result = nullptr;
+  if (!arguments.failed()) napi_get_boolean(env, net::HasEvents(fd), &result);
+  return result;
+}
+
+constexpr Export kReactorExports[] = {{"openReactor", OpenReactor},     {"listen", Listen},
+                                      {"stopListening", StopListening}, {"takeEvents", Take},
+                                      {"descriptorOf", DescriptorOf},   {"hasEvents", HasEvents}};
 
 }  // namespace
 

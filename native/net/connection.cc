@@ -18,12 +18,13 @@ constexpr int kProbes = 3;
 
 }  // namespace
 
-bool Connection::Open(Epoll* epoll, int fd) {
+bool Connection::Open(Epoll* epoll, int fd, bool is_borrowed) {
   const int on = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   if (!epoll->Add(fd, kReadEvents, number_)) return false;
   fd_ = fd;
-  has_ended_ = false;
+  is_borrowed_ = is_borrowed;
+  is_lent_ = has_ended_ = false;
   SetReading(true);
   watched_ = kReadEvents;
   sender_.Open(fd);
@@ -45,9 +46,19 @@ void Connection::SetKeepAlive(int seconds) const {
 void Connection::Close(Epoll* epoll) {
   if (fd_ < 0) return;
   sender_.Close();
-  epoll->RemoveAndClose(fd_);
+  if (is_borrowed_) {
+    epoll->Remove(fd_);
+  } else {
+    epoll->RemoveAndClose(fd_);
+  }
   fd_ = -1;
   SetReading(false);
+}
+
+void Connection::Lend(Epoll* epoll) {
+  SetReading(false);
+  is_lent_ = true;
+  epoll->Change(fd_, EPOLLRDHUP, number_);
 }
 
 ssize_t Connection::Read(char* to, size_t size) {
@@ -60,7 +71,7 @@ ssize_t Connection::Read(char* to, size_t size) {
 }
 
 void Connection::SetReading(bool on) {
-  if (!has_ended_) is_reading_.store(on, std::memory_order_relaxed);
+  if (!has_ended_) is_reading_ = on;
 }
 
 void Connection::Cork() const {
@@ -71,7 +82,7 @@ void Connection::Cork() const {
 void Connection::Watch(Epoll* epoll) {
   const uint32_t reading = is_reading() ? kReadEvents : 0;
   const uint32_t needed = sender_.refused_bytes() > 0 ? reading | EPOLLOUT : reading;
-  if (needed == watched_) return;
+  if (needed == watched_ || is_lent_) return;
   watched_ = needed;
   epoll->Change(fd_, needed, number_);
 }

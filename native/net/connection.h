@@ -1,14 +1,8 @@
 // Connection: the socket of one client, and the events that epoll watches for it. Linux only.
-//
-// An object serves one client after the other, so a thread may keep a pointer to it.
-//
-// Thread safety: a thread that reads ahead uses fd() and is_reading(), and Open and Close must not run
-// beside it. sender.h has the rules for sending. All other calls come from one thread.
 #pragma once
 
 #include <sys/types.h>
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 
@@ -21,13 +15,17 @@ class Connection {
  public:
   // It has no socket, as after Close. Its events in epoll carry the number.
   explicit Connection(uint32_t number) : number_(number) {}
-  // Takes ownership of `fd`. False: epoll cannot watch it, errno says why, and the caller keeps it.
-  bool Open(Epoll* epoll, int fd);
+  // Takes ownership of `fd`, unless it is borrowed. False: epoll cannot watch it, errno says why, and
+  // the caller keeps it.
+  bool Open(Epoll* epoll, int fd, bool is_borrowed);
   void Close(Epoll* epoll);
+  // From here on, epoll only watches for the client's hang-up.
+  void Lend(Epoll* epoll);
 
   uint32_t number() const { return number_; }
   int fd() const { return fd_; }  // -1: none
-  bool is_reading() const { return is_reading_.load(std::memory_order_relaxed); }
+  bool is_reading() const { return is_reading_; }
+  bool is_lent() const { return is_lent_; }
   Sender& sender() { return sender_; }
   const Sender& sender() const { return sender_; }
 
@@ -44,7 +42,9 @@ class Connection {
  private:
   const uint32_t number_;
   int fd_ = -1;
-  std::atomic<bool> is_reading_{false};
+  bool is_borrowed_ = false;
+  bool is_lent_ = false;
+  bool is_reading_ = false;
   bool has_ended_ = false;  // the client has closed its sending side
   uint32_t watched_ = 0;    // the events that epoll watches for
   Sender sender_;

@@ -28,10 +28,12 @@ bool Epoll::Change(int socket, uint32_t events, uint32_t id) {
   return Control(fd_, EPOLL_CTL_MOD, socket, events, id);
 }
 
+void Epoll::Remove(int socket) { epoll_ctl(fd_, EPOLL_CTL_DEL, socket, nullptr); }
+
 void Epoll::RemoveAndClose(int socket) {
   // Closing alone is not enough: a child process between fork and exec holds a copy of the
   // descriptor, and epoll would report the socket until that copy is closed.
-  epoll_ctl(fd_, EPOLL_CTL_DEL, socket, nullptr);
+  Remove(socket);
   close(socket);
 }
 

@@ -19,6 +19,7 @@ class Epoll {
   // Events of the socket carry `id` in data.u32. False: errno says why.
   bool Add(int socket, uint32_t events, uint32_t id);
   bool Change(int socket, uint32_t events, uint32_t id);
+  void Remove(int socket);
   void RemoveAndClose(int socket);
   // Returns the number of events that are ready, without waiting.
   int Poll(epoll_event* events, int events_max);

@@ -12,8 +12,8 @@
 //    Close, also after kGone.
 // 4. Events that do not fit into one Poll are not lost: the next Poll reports them.
 //
-// I/O threads may send and receive for it, which changes none of these rules
-// (docs/internals/io-threads.md). But a connection may have one more kData after SetReading(false).
+// A connection can be *lent* to another thread (docs/internals/io-threads.md). That thread receives and
+// sends, and this reactor only reports the client's hang-up, in order with its other events.
 //
 // Thread safety: all calls come from one thread.
 #pragma once
@@ -35,7 +35,7 @@ enum class EventKind : int32_t {
   kSent,     // the kernel has accepted all bytes that were kept for the connection
   kGone,     // detail: errno, or 0; the socket is closed, and no further event follows
   kRefused,  // detail: errno; a connection could not be accepted
-  kFull      // the kernel has refused bytes to an I/O thread; kSent or kGone follows
+  kHangUp  // the client of a lent connection has closed its sending side, or the socket has failed
 };
 
 struct Event {
@@ -51,13 +51,8 @@ class Reactor {
   static constexpr size_t kReadMin = size_t{16} << 10;
   static constexpr size_t kReadMax = size_t{64} << 10;
 
-  // The I/O threads start at the first WriteParts with at least `parts_min` parts, and take all such calls.
-  struct Threads {
-    size_t count = 0, parts_min = 1;
-  };
-
   // kUnsupported: the system has no epoll.
-  static Status Open(Threads threads, std::unique_ptr<Reactor>* result);
+  static Status Open(std::unique_ptr<Reactor>* result);
   Reactor() = default;
   virtual ~Reactor() = default;
   Reactor(const Reactor&) = delete;
@@ -84,23 +79,19 @@ class Reactor {
     uint32_t end;
   };
   // Writes to many connections, and replaces each `end` by the result of Write. It skips those that are
-  // not open. True: some bytes wait for an I/O thread.
-  virtual bool WriteParts(const char* bytes, Part* parts, size_t count) = 0;
+  // not open.
+  virtual void WriteParts(const char* bytes, Part* parts, size_t count) = 0;
 
-  // What the I/O threads have done so far.
-  struct ThreadCounts {
-    uint64_t started = 0, sends = 0, reads = 0, cpu_micros = 0;
-  };
-  virtual ThreadCounts thread_counts() const = 0;
+  // Makes a connection of a socket that another reactor has lent, and never closes its descriptor.
+  virtual Status Borrow(int fd, uint32_t* connection) = 0;
 
-  // True from kAccepted until Close.
+  // True from kAccepted or Borrow until Close.
   virtual bool IsOpen(uint32_t connection) const = 0;
   // The following calls REQUIRE IsOpen(connection). After kGone they have no effect.
 
   // Returns how many bytes are kept because the kernel has refused them. 0: there are none, or the
   // connection has failed, which the next Poll reports.
   virtual size_t Write(uint32_t connection, const char* bytes, size_t size) = 0;
-  // Those bytes, and the ones that wait for an I/O thread.
   virtual size_t PendingBytes(uint32_t connection) const = 0;
   virtual void SetReading(uint32_t connection, bool on) = 0;
   // Probes a client that is silent for `seconds`; kGone follows if it stays silent. 0: no probes.
@@ -109,9 +100,17 @@ class Reactor {
   virtual void Cork(uint32_t connection) = 0;
   // Closes the sending side once all bytes are sent. Returns what Write does.
   virtual size_t Finish(uint32_t connection) = 0;
+  // Returns the descriptor, which stays open until Close. -1: the connection has failed, or still has
+  // bytes to send, and is not lent.
+  virtual int Lend(uint32_t connection) = 0;
   virtual void Close(uint32_t connection) = 0;
   // "address port address port" of the client and of this side; "" after kGone.
   virtual std::string Addresses(uint32_t connection) const = 0;
 };
+
+// Whether the reactor with this fd() has events. Any thread may ask.
+bool HasEvents(int reactor_fd);
+// A further descriptor of a socket, which the caller has to close.
+Status Duplicate(int fd, int* copy);
 
 }  // namespace varve::net

@@ -5,9 +5,13 @@
 
 namespace varve::net {
 
-Status Reactor::Open(Threads, std::unique_ptr<Reactor>*) {
+Status Reactor::Open(std::unique_ptr<Reactor>*) {
   return Status::Unsupported("this system has no epoll");
 }
+
+bool HasEvents(int) { return false; }
+
+Status Duplicate(int, int*) { return Status::Unsupported("this system has no epoll"); }
 
 }  // namespace varve::net
 

@@ -17,6 +17,7 @@ export const entries = [
 export const programs = [
   'server/cli.ts',
   'server/core/lua/worker.ts',
+  'server/core/threads/program.ts',
   'server/migration/import/redis/checksum-thread.ts'
 ]
 

@@ -52,7 +52,9 @@ export async function listen(
 ): Promise<Server> {
   const { Server } = await import('./server.ts')
   const { host, port, hasTcp, socket, insecure } = config.server
-  const connectionsMax = config.limits.connectionsMax ?? connectionsFor(config)
+  const ioThreads = config.server.ioThreads ?? ioThreadsFor(usableCores())
+  const lendsTls = ioThreads > 1 && parts.tls !== undefined
+  const connectionsMax = config.limits.connectionsMax ?? connectionsFor({ ...config, lendsTls })
   const given = Object.entries(config.limits).filter(([, value]) => value !== undefined)
   try {
     const server = await Server.listen({
@@ -67,7 +69,7 @@ export async function listen(
       clusterPorts:
         parts.store.cluster === undefined || !hasTcp ? [] : clusterPortsOf(config, parts.store.cluster.members),
       limits: { ...Object.fromEntries(given), connectionsMax },
-      ioThreads: config.server.ioThreads ?? ioThreadsFor(usableCores()),
+      ioThreads,
       insecure,
       dataBytesMax: config.storage.dataBytesMax,
       evictionPolicy: config.storage.eviction,

@@ -13,13 +13,14 @@ import {
   endAndLinger,
   type IoThreadCounts,
   type ListenAddress,
-  type Listener,
-  threadCountsOf
+  type Listener
 } from '../base/net/connection.ts'
 import { keepAliveSecondsMax } from '../base/net/keep-alive.ts'
 import { NodeListener } from '../base/net/node-listener.ts'
 import { Reactor } from '../base/net/reactor.ts'
+import { ReactorConnection } from '../base/net/reactor-connection.ts'
 import { listenOnSocket, type SocketListener, type SocketOptions } from '../base/net/socket-file.ts'
+import { forcedThreadCount, IoThreads } from '../base/net/threads/io-threads.ts'
 import { TlsAcceptor, type TlsOptions } from '../base/net/tls.ts'
 import { errorReply } from '../base/protocol/reply.ts'
 import { encodeResp } from '../base/protocol/resp-encoder.ts'
@@ -50,6 +51,7 @@ import { TrackingTable } from '../core/services/tracking/table.ts'
 import { trackers } from '../core/services/tracking/tracker.ts'
 import { Waits } from '../core/services/waits.ts'
 import type { ReadConsistency, Store } from '../core/store/store.ts'
+import { Leases } from '../core/threads/leases.ts'
 
 export interface Listening {
   readonly host?: string
@@ -91,7 +93,7 @@ export interface ServerOptions extends Listening {
   readonly plainPaths?: ServerView['plainPaths']
   readonly consoleUrl?: ServerView['consoleUrl']
   readonly limits?: Partial<Limits>
-  /** The threads that send and receive for each plain listener, including the calling one. Default: 1. */
+  /** The threads that serve sockets, including the calling one. Default: 1. */
   readonly ioThreads?: number
   /** Without users, every client has all permissions. */
   readonly users?: Users | undefined
@@ -138,6 +140,8 @@ export class Server {
   readonly #store: Store
   readonly #nodeId: number
   readonly #ioThreads: number
+  readonly #threads: IoThreads | undefined
+  readonly #leases: Leases | undefined
   readonly #statistics = new Statistics()
   readonly #limits: Limits
   readonly #onLimit: ServerOptions['onLimit']
@@ -155,6 +159,7 @@ export class Server {
   readonly #activity: Activity
   readonly #clusterClients: ClusterClients | undefined
   #stopTicks = () => {}
+  #stopRenewing: (() => void) | undefined
   #stopWatchingUsers = () => {}
   #stopCountingExpiries = () => {}
   #lastId = 0
@@ -190,7 +195,38 @@ export class Server {
     this.#activity.closedConnections.onEvent = options.onClosedEvent
     this.#activity.quota.bytesMax = options.dataBytesMax ?? 0
     this.#activity.quota.policy = options.evictionPolicy ?? 'noeviction'
+    const threadCount = process.platform === 'linux' ? forcedThreadCount() || this.#ioThreads - 1 : 0
+    this.#leases = this.#makeLeases(options, threadCount)
+    this.#threads = threadCount === 0 ? undefined : this.#makeThreads(options, threadCount)
     this.#view = this.#makeView(options)
+  }
+
+  /** A thread has its own table of commands and the system's sources of time and chance. */
+  #makeLeases({ store, commands, random, loadingMs }: ServerOptions, threadCount: number): Leases | undefined {
+    if (threadCount === 0 || store.attachable === undefined || (commands ?? random ?? loadingMs) !== undefined)
+      return undefined
+    return new Leases(store.attachable, () => this.#view, this.#limits)
+  }
+
+  #makeThreads({ tls }: ServerOptions, countMax: number): IoThreads {
+    const { closedConnections } = this.#activity
+    const acceptor = this.#tlsAcceptor
+    const threads = new IoThreads({
+      countMax,
+      leasing: this.#leases,
+      tls: () =>
+        acceptor && {
+          mode: tls?.mode,
+          clientAuth: tls?.clientAuth === true,
+          handshakeMs: this.#limits.handshakeMs || fallbackHandshakeMs,
+          certificates: acceptor.optionsForThread
+        },
+      hasClosed: () => !closedConnections.isEmpty,
+      onFault: this.#onFault
+    })
+    closedConnections.onClosed = () => threads.noteClosed()
+    this.#stopRenewing = acceptor && tls?.files?.onChange(() => threads.renew(acceptor.optionsForThread))
+    return threads
   }
 
   /**
@@ -219,6 +255,7 @@ export class Server {
   #serve(store: Store): void {
     this.#stopTicks = this.#clock.everySecond(() => this.#tick())
     this.#stopWatchingUsers = this.#users.onChange(() => {
+      this.#leases?.revoke()
       closeRevokedSubscribers(this.#callers.values())
       this.#view.waits.checkAccess()
     })
@@ -251,6 +288,7 @@ export class Server {
     await this.#listenForCluster(host, clusterPorts)
     if (socket !== undefined) this.#socketListener = await listenOnSocket(socket, (path) => this.#listen({ path }))
     this.#limitConnections(this.#limits.connectionsMax)
+    this.#threads?.begin()
   }
 
   /** The TCP address, with the port that the system chose. */
@@ -269,7 +307,7 @@ export class Server {
   }
 
   get ioThreadCounts(): IoThreadCounts {
-    return threadCountsOf(this.#listeners)
+    return this.#threads?.counts ?? { started: 0, sends: 0, reads: 0, cpuMicros: 0 }
   }
 
   get quota(): Quota {
@@ -333,6 +371,8 @@ export class Server {
 
   /** Checks the time limits of all connections; cheaper than a timer for each. */
   #tick(): void {
+    this.#threads?.tick()
+    this.#leases?.tick()
     this.#tickConnections(this.#connections.ids(), 0)
     this.#clusterClients?.tick()
     this.#activity.tick()
@@ -356,6 +396,8 @@ export class Server {
 
   async #stop(graceMs: number): Promise<void> {
     this.#stopTicks()
+    this.#leases?.close()
+    this.#stopRenewing?.()
     this.#view.waits.close()
     this.#activity.quota.close()
     this.#activity.pause.close()
@@ -365,6 +407,7 @@ export class Server {
     this.#clusterClients?.watch.close()
     this.#clusterClients?.hold.close()
     this.#tlsAcceptor?.close()
+    this.#threads?.endHandshakes()
     const closed = Promise.all(this.#listeners.map((listener) => listener.close()))
     const connections = [...this.#connections.values()]
     const timer = setTimeout(() => {
@@ -378,23 +421,37 @@ export class Server {
     this.#activity.close()
     this.#clusterClients?.close()
     await Promise.all([closed, scriptsClosed, this.#activity.expiries.idle()])
+    await this.#threads?.close()
   }
 
   get #listeners(): Listener[] {
     return [this.#listener, this.#clusterListener, this.#socketListener].filter((listener) => listener !== undefined)
   }
 
-  /** TLS needs Node's sockets; other connections use the reactor where there is one. */
+  /** TLS needs Node's sockets, and the reactor only if there may be I/O threads. Other connections use it where there is one. */
   async #listen(place: ListenAddress): Promise<Listener> {
     const path = 'path' in place ? place.path : undefined
     const acceptor = path === undefined ? this.#tlsAcceptor : undefined
+    const threads = this.#threads
     const options = { ...place, onFault: this.#onFault }
-    if (acceptor !== undefined)
-      return NodeListener.listen({ ...options, onConnection: (socket) => this.#receive(socket, acceptor) })
-    const plain = { ...options, onConnection: (connection: Connection) => this.accept(connection, path) }
+    const onSocket = (socket: Socket): void => {
+      if (acceptor === undefined) this.accept(socket, path)
+      else if (this.#hasRoomForHandshake(socket)) acceptor.accept(socket)
+    }
+    const onConnection = (connection: ReactorConnection): void => {
+      const accept = (): void => void this.accept(connection, path)
+      if (acceptor === undefined) {
+        threads?.acceptPlain(connection)
+        accept()
+      } else if (this.#hasRoomForHandshake(connection))
+        threads?.acceptTls(connection, (socket) => acceptor.accept(socket), accept)
+    }
     // The file of a socket has to be created within this call, so no `await` may come before Node's listener.
-    if (process.platform !== 'linux') return NodeListener.listen(plain)
-    return (await Reactor.listen(plain, this.#ioThreads)) ?? NodeListener.listen(plain)
+    const usesReactor = process.platform === 'linux' && (acceptor === undefined || threads !== undefined)
+    const reactor = usesReactor ? await Reactor.listen({ ...options, onConnection }) : undefined
+    if (reactor === undefined) return NodeListener.listen({ ...options, onConnection: onSocket })
+    threads?.add(reactor, acceptor !== undefined)
+    return reactor
   }
 
   async #listenForCluster(host: string, [port, ...others]: readonly number[]): Promise<void> {
@@ -439,10 +496,12 @@ export class Server {
     })
   }
 
-  #receive(socket: Socket, acceptor: TlsAcceptor): void {
-    if (this.#connections.size + acceptor.waiting < this.#limits.connectionsMax) acceptor.accept(socket)
-    // An error reply would need the handshake first, which is the expensive part.
-    else socket.destroy()
+  /** Closes the socket if there is none. An error reply would need the handshake first, which is the expensive part. */
+  #hasRoomForHandshake(socket: Connection): boolean {
+    const handshakes = (this.#tlsAcceptor?.waiting ?? 0) + (this.#threads?.handshakeCount ?? 0)
+    const hasRoom = this.#connections.size + handshakes < this.#limits.connectionsMax
+    if (!hasRoom) socket.destroy()
+    return hasRoom
   }
 
   /** `identity` is that of a client that has logged in elsewhere, as over HTTP. Undefined if it is rejected. */
@@ -460,6 +519,7 @@ export class Server {
       socketPath,
       identity,
       reportsEndLate: socket instanceof Socket,
+      afterCloses: this.#threads?.afterCloses,
       isOnClusterPort: this.#clusterListener !== undefined && socket.localPort === this.cluster?.ports.own,
       limits: this.#limits,
       server: this.#view,
@@ -467,6 +527,7 @@ export class Server {
       onLimit: this.#onLimit,
       onFault: this.#onFault
     })
+    if (socket instanceof ReactorConnection) socket.lessee = this.#leases?.lesseeOf(connection)
     this.#connections.add(id, connection)
     this.#callers.add(id, connection.caller)
     void connection.closed.then(() => {
@@ -497,6 +558,12 @@ export class Server {
     for (const listener of this.#listeners) listener.limit(connectionsMax + connectionsBeyondMax)
   }
 
+  #makeObservers(slowLog: SlowLog): Observers {
+    const { monitors, notifications, usage } = this.#activity
+    const observers = [monitors, trackers, notifications, usage, this.#statistics, slowLog, indexesOf(this.#store)]
+    return new Observers(this.#leases === undefined ? observers : [...observers, this.#leases])
+  }
+
   #makeView(options: ServerOptions): ServerView {
     const { reads, onScriptLog, onSlow, onShutdown, backups, configFile, loadingMs, stalls } = options
     const { commands = allCommands, random = Math.random, runId = randomBytes(20).toString('hex') } = options
@@ -505,7 +572,6 @@ export class Server {
     const socket = () => this.#socketListener
     const store = this.#store
     const slowLog = new SlowLog(this.#clock.dateMs, onSlow)
-    const { monitors, notifications, usage } = this.#activity
     return {
       nodeId: this.#nodeId,
       runId,
@@ -518,14 +584,14 @@ export class Server {
       activity: this.#activity,
       scripts: new Scripts(store, this.#limits, onScriptLog),
       trackingTable: new TrackingTable(store.changes, this.#activity.expiries),
-      observers: new Observers([monitors, trackers, notifications, usage, this.#statistics, slowLog, indexesOf(store)]),
+      observers: this.#makeObservers(slowLog),
       waits: new Waits(store, this.#clock),
       store,
       ...readsOf(store, reads),
       exec,
       publish: (channel, message, kind, publisher) => {
         this.#statistics.counts.messagesPublished++
-        notifications.sendEvents()
+        this.#activity.notifications.sendEvents()
         const relay = this.#clusterClients?.relay
         return relay?.publish(channel, message, kind, publisher) ?? this.#broker.publish(channel, message, kind)
       },

@@ -32,7 +32,7 @@ class RecordingReactor {
   #wake = () => {}
 
   constructor() {
-    this.reactor = native.openReactor(() => this.#take(), 0, 1)
+    this.reactor = native.openReactor(() => this.#take())
     this.port = Number(native.listen(this.reactor, '127.0.0.1', 0, 16).split(' ')[1])
   }
 
@@ -87,7 +87,7 @@ test('calls back when there are events, and sends data', async () => {
 })
 
 test('release closes all connections, also when it is called from the callback', async () => {
-  const reactor: native.Reactor = native.openReactor(() => native.release(reactor), 0, 1)
+  const reactor: native.Reactor = native.openReactor(() => native.release(reactor))
   const port = Number(native.listen(reactor, '127.0.0.1', 0, 16).split(' ')[1])
   const client = connect(port, '127.0.0.1')
   client.on('error', () => {})
@@ -98,7 +98,7 @@ test('release closes all connections, also when it is called from the callback',
 })
 
 test('writeParts rejects parts that are not in order, or outside the bytes', () => {
-  const reactor = native.openReactor(() => {}, 0, 1)
+  const reactor = native.openReactor(() => {})
   const bytes = Buffer.alloc(10)
   expect(() => native.writeParts(reactor, bytes, new Uint32Array([0, 5, 0, 4]), 2)).toThrow('in order')
   expect(() => native.writeParts(reactor, bytes, new Uint32Array([0, 11]), 1)).toThrow('within')
@@ -118,7 +118,7 @@ const program = `
     native.writeParts(reactor, buffer, new Uint32Array([0, 100, 1, 200]), 2)
     native.writeConnection(reactor, 0, Buffer.alloc(16 << 20))
     parentPort.postMessage(++calls)
-  }, 2, 1)
+  })
   parentPort.postMessage(Number(native.listen(reactor, '127.0.0.1', 0, 16).split(' ')[1]))
 `
 

@@ -26,9 +26,8 @@ struct Told {
 
 class ReactorTest : public ::testing::Test {
  protected:
-  void SetUp() override { Open({}); }
-  void Open(Reactor::Threads threads) {
-    ASSERT_TRUE(Reactor::Open(threads, &reactor_).ok());
+  void SetUp() override {
+    ASSERT_TRUE(Reactor::Open(&reactor_).ok());
     ASSERT_TRUE(reactor_->Listen("127.0.0.1", 0, 64).ok());
   }
   void TearDown() override {

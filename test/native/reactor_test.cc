@@ -5,6 +5,7 @@
 
 #if defined(__linux__)
 
+#include <poll.h>
 #include <sys/resource.h>
 
 #include <cerrno>
@@ -258,11 +259,96 @@ TEST_F(ReactorTest, StopsListening) {
 
 TEST_F(ReactorTest, AnAddressThatIsTakenOrNoneIsRefused) {
   std::unique_ptr<Reactor> other;
-  ASSERT_TRUE(Reactor::Open({}, &other).ok());
+  ASSERT_TRUE(Reactor::Open(&other).ok());
   EXPECT_EQ(other->Listen("127.0.0.1", ntohs(Address().sin_port), 1).os_error(), EADDRINUSE);
   EXPECT_EQ(other->Listen("203.0.113.1", 0, 1).os_error(), EADDRNOTAVAIL);
   EXPECT_EQ(other->Listen("localhost", 0, 1).code(), Code::kInvalidArgument);
   EXPECT_TRUE(other->Listen("127.0.0.1", 0, 1).ok());
+}
+
+bool AwaitReadable(int fd) {
+  pollfd watched{fd, POLLIN, 0};
+  return poll(&watched, 1, 60000) == 1;
+}
+
+TEST_F(ReactorTest, ALentConnectionReportsOnlyItsHangUpAndOnlyOnce) {
+  int client = -1;
+  const uint32_t connection = Accept(&client);
+  const int fd = reactor_->Lend(connection);
+  ASSERT_EQ(send(client, "last", 4, 0), 4);
+  ASSERT_TRUE(AwaitReadable(fd));
+  EXPECT_FALSE(HasEvents(reactor_->fd()));
+  HangUp(client);
+  ASSERT_TRUE(AwaitReadable(reactor_->fd()));
+  EXPECT_TRUE(HasEvents(reactor_->fd()));
+  const std::vector<Told> told = TakeOnce();
+  ASSERT_EQ(told.size(), 1u);
+  EXPECT_EQ(told[0].connection, connection);
+  EXPECT_EQ(told[0].kind, EventKind::kHangUp);
+  EXPECT_FALSE(HasEvents(reactor_->fd()));
+  char bytes[8];
+  EXPECT_EQ(recv(fd, bytes, sizeof bytes, 0), 4);
+}
+
+TEST_F(ReactorTest, AResetOfALentConnectionIsAHangUpAndLeavesTheDescriptorOpen) {
+  int client = -1;
+  const uint32_t connection = Accept(&client);
+  const int fd = reactor_->Lend(connection);
+  const linger at_once{1, 0};
+  ASSERT_EQ(setsockopt(client, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once), 0);
+  HangUp(client);
+  ASSERT_TRUE(AwaitReadable(reactor_->fd()));
+  EXPECT_EQ(TakeOnce().at(0).kind, EventKind::kHangUp);
+  EXPECT_NE(fcntl(fd, F_GETFD), -1);
+  reactor_->Close(connection);
+  EXPECT_EQ(fcntl(fd, F_GETFD), -1);
+  EXPECT_EQ(Accept(&client), connection);
+  ASSERT_EQ(send(client, "x", 1, 0), 1);
+  ASSERT_TRUE(AwaitReadable(reactor_->fd()));
+  EXPECT_EQ(TakeOnce().at(0).bytes, "x");
+}
+
+TEST_F(ReactorTest, ABorrowerReceivesAndSendsButNeverClosesTheDescriptor) {
+  int client = -1;
+  const int fd = reactor_->Lend(Accept(&client));
+  std::unique_ptr<Reactor> borrower;
+  ASSERT_TRUE(Reactor::Open(&borrower).ok());
+  uint32_t borrowed = 0;
+  EXPECT_EQ(borrower->Borrow(-1, &borrowed).os_error(), EBADF);
+  ASSERT_TRUE(borrower->Borrow(fd, &borrowed).ok());
+  ASSERT_EQ(send(client, "ping", 4, 0), 4);
+  ASSERT_TRUE(AwaitReadable(borrower->fd()));
+  std::string buffer(Reactor::kReadMax, ' ');
+  Event events[8];
+  const size_t size = borrower->Poll(buffer.data(), buffer.size(), events, 8).bytes;
+  EXPECT_EQ(buffer.substr(0, size), "ping");
+  EXPECT_EQ(borrower->Write(borrowed, "pong", 4), 0u);
+  EXPECT_EQ(recv(client, buffer.data(), 4, MSG_WAITALL), 4);
+  borrower->Close(borrowed);
+  ASSERT_TRUE(borrower->Borrow(fd, &borrowed).ok());
+  borrower.reset();
+  EXPECT_NE(fcntl(fd, F_GETFD), -1);
+}
+
+TEST_F(ReactorTest, AConnectionWithBytesToSendIsNotLent) {
+  int client = -1;
+  const uint32_t connection = Accept(&client);
+  const std::string much(size_t{1} << 20, 'x');
+  while (reactor_->Write(connection, much.data(), much.size()) == 0) continue;
+  EXPECT_EQ(reactor_->Lend(connection), -1);
+}
+
+TEST_F(ReactorTest, ADuplicateOutlastsItsConnection) {
+  int client = -1;
+  const uint32_t connection = Accept(&client);
+  int copy = -1;
+  ASSERT_TRUE(Duplicate(reactor_->Lend(connection), &copy).ok());
+  clients_.push_back(copy);
+  EXPECT_EQ(fcntl(copy, F_GETFD), FD_CLOEXEC);
+  reactor_->Close(connection);
+  HangUp(client);
+  ASSERT_TRUE(AwaitReadable(copy));
+  EXPECT_FALSE(HasEvents(reactor_->fd()));
 }
 
 }  // namespace

@@ -1,13 +1,4 @@
-// A preload that gives each reactor three further threads, and lets them send even a single reply.
+// A preload with which each server starts three I/O threads at once, and lends them every socket.
 'use strict'
 
-const { dlopen } = process
-
-process.dlopen = function (module, ...rest) {
-  dlopen.call(this, module, ...rest)
-  const { openReactor, ioThreadCounts } = module.exports
-  if (ioThreadCounts === undefined) return
-  const exported = Object.getOwnPropertyDescriptors(module.exports)
-  exported.openReactor.value = (callback) => openReactor(callback, 3, 1)
-  module.exports = Object.defineProperties({}, exported)
-}
+globalThis[Symbol.for('varve.io-threads')] = 3

@@ -191,6 +191,13 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...core('store auth services commands execute'),
     ...commands('base')
   ],
+  'server/core/threads': [
+    'lib',
+    ...internal('base workspace collections'),
+    ...base('protocol net'),
+    ...core('store auth services commands execute connection'),
+    ...commands('base')
+  ],
 
   'server/client': [...internal('base names workspace client'), ...base('protocol net topology'), ...core('store')],
 
@@ -266,7 +273,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib',
     ...internal('base names store tools'),
     ...base('protocol net topology config'),
-    ...core('backup store auth services lua logging commands execute connection'),
+    ...core('backup store auth services lua logging commands execute connection threads'),
     ...commands('base pubsub'),
     ...cluster('member forwarding shards shards/copies'),
     ...server('client http http/rest http/console')

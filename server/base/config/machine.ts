@@ -4,8 +4,14 @@ import { availableMemoryBytes, fileTextOf, heapBytesMax } from '../../../lib/int
 
 const ioThreadsMax = 8
 
-/** From three cores on, one is left for the log, compactions and the garbage collector. */
-export const ioThreadsFor = (cores: number): number => Math.max(1, Math.min(Math.floor(cores) - 1, ioThreadsMax))
+/** A thread under load takes about a tenth of this. */
+const memoryBytesPerThread = 512 * 2 ** 20
+
+/** A single further thread would have all the sockets, and serve them no faster than the main thread does. */
+export function ioThreadsFor(cores: number, memoryBytes: number = availableMemoryBytes()): number {
+  const count = Math.floor(Math.min(cores, 1 + memoryBytes / memoryBytesPerThread, ioThreadsMax))
+  return count < 3 ? 1 : count
+}
 
 /**
  * The cores that the process may use. Node.js misses a quota of cgroup v1, and of several nested quotas it takes the
@@ -58,6 +64,8 @@ interface Resources {
 interface Sharing {
   readonly storage?: { readonly openFilesMax?: number | undefined }
   readonly http?: { readonly rest?: boolean | undefined }
+  /** There are I/O threads and TLS, so each connection has two descriptors. */
+  readonly lendsTls?: boolean
 }
 
 const resources = (): Resources => ({
@@ -67,13 +75,16 @@ const resources = (): Resources => ({
 })
 
 /** The default of `limits.connections`. */
-export function connectionsFor({ storage, http }: Sharing, machine = resources()): number {
+export function connectionsFor({ storage, http, lendsTls }: Sharing, machine = resources()): number {
   const { descriptors = 0, memoryBytes, heapBytes = Number.POSITIVE_INFINITY } = machine
   // The pool of tables takes half of the descriptors, unless it is told otherwise.
   const left = storage?.openFilesMax === undefined ? descriptors / 2 : descriptors - storage.openFilesMax
   // Redis over HTTP may keep as many idle sockets open as there are connections, and its requests take more heap.
   const weight = http?.rest === true ? 2 : 1
-  const fitting = Math.min(left - otherDescriptors, heapBytes / heapBytesPerConnection) / weight
+  const fitting = Math.min(
+    (left - otherDescriptors) / (weight + (lendsTls ? 1 : 0)),
+    heapBytes / heapBytesPerConnection / weight
+  )
   const { least, most } = connectionsDefault
   return Math.max(least, Math.floor(Math.min(most, fitting, memoryBytes / memoryBytesPerConnection)))
 }

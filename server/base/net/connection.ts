@@ -45,8 +45,6 @@ export const highWaterMark: number = 16 * 2 ** 10
 /** A source of connections. */
 export interface Listener {
   readonly address: Address | undefined
-  /** Only the reactor has I/O threads. */
-  readonly threadCounts?: IoThreadCounts | undefined
   /** Further connections are closed without a reply. */
   limit(connectionsMax: number): void
   /** Stops accepting connections. Resolves when all connections are closed. */
@@ -62,10 +60,31 @@ export interface IoThreadCounts {
   readonly cpuMicros: number
 }
 
-export function threadCountsOf(listeners: readonly Listener[]): IoThreadCounts {
-  const all = listeners.map(({ threadCounts }) => threadCounts)
-  const sumOf = (name: keyof IoThreadCounts): number => all.reduce((sum, counts) => sum + (counts?.[name] ?? 0), 0)
-  return { started: sumOf('started'), sends: sumOf('sends'), reads: sumOf('reads'), cpuMicros: sumOf('cpuMicros') }
+/** What an I/O thread has to know of a connection to answer its reads. Connections share the object. */
+export interface Profile {
+  readonly number: number
+  readonly bytes: Uint8Array
+}
+
+/** The server's side of a connection whose reads an I/O thread may answer. */
+export interface Lessee {
+  /** Undefined unless it has answered all input, and may have a lease. */
+  profile(): Profile | undefined
+  /** It has not seen its last request, which had this command. */
+  noteRequest(command: number): void
+}
+
+/** A connection whose write runs with those of others. Unless the write is withdrawn, exactly one of the calls follows. */
+export interface Sharer {
+  readonly lessee: Lessee | undefined
+  answer(reply: Uint8Array): void
+  /** The write has not run, and the connection has to serve it. */
+  takeBack(): void
+}
+
+export interface SharedWrite {
+  /** Returns false if it has run already. */
+  withdraw(): boolean
 }
 
 export interface Address {
@@ -76,11 +95,9 @@ export interface Address {
 /** An address, whose port 0 lets the system choose, or the absolute path of a Unix socket. */
 export type ListenAddress = Address | { readonly path: string }
 
-export type ListenOptions = ListenAddress & ListenEvents
-
-export interface ListenEvents {
+export interface ListenEvents<Accepted = Connection> {
   /** Must add its event listeners before it returns, because events without a listener are lost. */
-  readonly onConnection: (connection: Connection) => void
+  readonly onConnection: (connection: Accepted) => void
   readonly onFault: (error: unknown) => void
 }
 

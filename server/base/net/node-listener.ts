@@ -2,10 +2,6 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { type Address, highWaterMark, type ListenAddress, type ListenEvents, type Listener } from './connection.ts'
 
-interface NodeListenEvents extends Omit<ListenEvents, 'onConnection'> {
-  readonly onConnection: (socket: Socket) => void
-}
-
 export class NodeListener implements Listener {
   readonly #server: Server
 
@@ -14,7 +10,11 @@ export class NodeListener implements Listener {
   }
 
   /** Rejects with the system's error if the address cannot be used. */
-  static async listen({ onConnection, onFault, ...place }: ListenAddress & NodeListenEvents): Promise<NodeListener> {
+  static async listen({
+    onConnection,
+    onFault,
+    ...place
+  }: ListenAddress & ListenEvents<Socket>): Promise<NodeListener> {
     const server = createServer({ allowHalfOpen: true, highWaterMark }, onConnection)
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)

@@ -1,6 +1,6 @@
 // ReactorConnection: a connection of the reactor with the interface of a socket. The reactor calls the methods at the
 // end of the class when events occur.
-import type { Connection } from './connection.ts'
+import type { Connection, Lessee } from './connection.ts'
 
 export interface ReactorPort {
   /** Returns the number of bytes that the system has refused. */
@@ -17,18 +17,24 @@ export interface ReactorPort {
   finish(connection: number): number
   forget(connection: ReactorConnection): void
   addresses(connection: number): string
+  /** @see ReactorConnection.lend */
+  lend?(connection: number): number | undefined
 }
 
 /** Data up to this size goes through `writeLater`. */
 const shortBytes = 4 * 2 ** 10
 /** With more corked bytes than this, the connection counts as full. */
 const corkedBytesMax = 16 * 2 ** 10
+const heldBytesMax = 64 * 2 ** 10
 
 const ignore = () => {}
 
 export class ReactorConnection implements Connection {
   readonly number: number
-  readonly #port: ReactorPort
+  /** The reactor, or the I/O thread to which it has lent the socket. */
+  port: ReactorPort
+  lessee: Lessee | undefined
+  isLent = false
   readonly #closeListeners: (() => void)[] = []
   #onData: (chunk: Buffer) => void = ignore
   #onEnd: () => void = ignore
@@ -38,10 +44,12 @@ export class ReactorConnection implements Connection {
   #addresses: readonly string[] | undefined
   #isDestroyed = false
   #isPaused = false
+  /** One side has ended. */
+  #isEnding = false
   /** The reactor holds data that the system has refused. */
   #isWaiting = false
-  /** Data may still wait for an I/O thread. That does not make the connection full. */
-  #mayBeQueued = false
+  /** The input that was read, and waits for its place in the order of all threads. */
+  #heldBytes = 0
   #laterBytes = 0
   #corked: [bytes: Uint8Array, done: (() => void) | undefined][] | undefined
   #corkedBytes = 0
@@ -55,7 +63,7 @@ export class ReactorConnection implements Connection {
 
   constructor(number: number, port: ReactorPort) {
     this.number = number
-    this.#port = port
+    this.port = port
   }
 
   get remoteAddress(): string | undefined {
@@ -79,9 +87,7 @@ export class ReactorConnection implements Connection {
   }
 
   get writableLength(): number {
-    const mayWait = (this.#isWaiting || this.#mayBeQueued) && !this.#isDestroyed
-    const waiting = mayWait ? this.#port.waiting(this.number) : 0
-    if (waiting === 0) this.#mayBeQueued = false
+    const waiting = this.#isWaiting && !this.#isDestroyed ? this.port.waiting(this.number) : 0
     return waiting + this.#laterBytes + this.#corkedBytes
   }
 
@@ -111,11 +117,11 @@ export class ReactorConnection implements Connection {
   #write(bytes: Uint8Array): void {
     if (this.copies(bytes.length)) {
       this.#laterBytes += bytes.length
-      this.#port.writeLater(this, bytes)
+      this.port.writeLater(this, bytes)
       return
     }
-    if (this.#laterBytes > 0) this.#port.flush()
-    if (this.#port.write(this.number, bytes) > 0) this.#isWaiting = true
+    if (this.#laterBytes > 0) this.port.flush()
+    if (this.port.write(this.number, bytes) > 0) this.#isWaiting = true
   }
 
   cork(): void {
@@ -141,13 +147,14 @@ export class ReactorConnection implements Connection {
   }
 
   end(done: () => void = ignore): void {
+    this.#isEnding = true
     // The client learns of the end together with the last reply, and not after it has sent its next request.
-    if (!this.#isDestroyed) this.#port.cork(this.number)
+    if (!this.#isDestroyed) this.port.cork(this.number)
     this.uncork()
     if (this.#isDestroyed) return
-    if (this.#laterBytes > 0) this.#port.flush()
+    if (this.#laterBytes > 0) this.port.flush()
     if (this.#isDestroyed) return
-    if (this.#port.finish(this.number) > 0) this.#isWaiting = true
+    if (this.port.finish(this.number) > 0) this.#isWaiting = true
     if (this.#isWaiting) this.#whenFinished = done
     else process.nextTick(done)
   }
@@ -155,13 +162,13 @@ export class ReactorConnection implements Connection {
   destroy(): void {
     if (this.#isDestroyed) return
     // Data written before `destroy` is still sent, as with any socket.
-    if (this.#laterBytes > 0) this.#port.flush()
+    if (this.#laterBytes > 0) this.port.flush()
     this.#isDestroyed = true
     this.#corked = undefined
     this.#corkedBytes = 0
     this.#onData = this.#onEnd = this.#onDrain = ignore
     clearTimeout(this.#timer)
-    this.#port.forget(this)
+    this.port.forget(this)
     process.nextTick(() => {
       for (const listener of this.#closeListeners) listener()
     })
@@ -170,13 +177,13 @@ export class ReactorConnection implements Connection {
   pause(): void {
     if (this.#isPaused || this.#isDestroyed) return
     this.#isPaused = true
-    this.#port.setReading(this.number, false)
+    this.port.setReading(this.number, false)
   }
 
   resume(): void {
     if (!this.#isPaused || this.#isDestroyed) return
     this.#isPaused = false
-    this.#port.setReading(this.number, true)
+    this.port.setReading(this.number, true)
   }
 
   isPaused(): boolean {
@@ -187,7 +194,7 @@ export class ReactorConnection implements Connection {
   setNoDelay(): void {}
 
   setKeepAlive(on: boolean, ms: number): void {
-    if (!this.#isDestroyed) this.#port.setKeepAlive(this.number, on ? Math.floor(ms / 1_000) : 0)
+    if (!this.#isDestroyed) this.port.setKeepAlive(this.number, on ? Math.floor(ms / 1_000) : 0)
   }
 
   setTimeout(ms: number): void {
@@ -221,18 +228,54 @@ export class ReactorConnection implements Connection {
     this.#closeListeners.push(listener)
   }
 
+  /** Leaves receiving and sending to another owner. Returns the descriptor, or undefined if that is not possible at present. */
+  lend(): number | undefined {
+    if (this.#laterBytes > 0) this.port.flush()
+    // Input that is held back must stay ahead of what the new owner receives.
+    const isBusy = this.#isPaused || this.#isWaiting || this.#heldBytes > 0
+    if (isBusy || this.#isDestroyed || this.#isEnding || this.isLent) return undefined
+    const descriptor = this.port.lend?.(this.number)
+    this.isLent = descriptor !== undefined
+    return descriptor
+  }
+
   #address(at: number): string | undefined {
-    this.#addresses ??= this.#isDestroyed ? [] : this.#port.addresses(this.number).split(' ')
+    this.#addresses ??= this.#isDestroyed ? [] : this.port.addresses(this.number).split(' ')
     return this.#addresses[at]
   }
 
   // ── called by the reactor ────────────────────────────────────────────────────────────────────────────────────
 
+  /** An exception closes the connection, because its input would go on in the middle of a request. */
   received(chunk: Buffer): void {
-    this.#onData(chunk)
+    try {
+      this.#onData(chunk)
+    } catch (error) {
+      this.destroy()
+      throw error
+    }
+  }
+
+  /** Returns a function that passes on the end of the input, or else the failure of the socket. */
+  holdEnd(hasFailed: boolean): () => void {
+    this.#isEnding = true
+    return () => (hasFailed ? this.failed() : this.ended())
+  }
+
+  /** Returns a function that passes on the chunk. Until then, only a limited amount of further input is read. */
+  hold(chunk: Buffer): () => void {
+    this.#heldBytes += chunk.length
+    if (this.#heldBytes > heldBytesMax) this.port.setReading(this.number, false)
+    return () => {
+      const wasStopped = this.#heldBytes > heldBytesMax
+      this.#heldBytes -= chunk.length
+      if (wasStopped && !this.#isPaused && !this.#isDestroyed) this.port.setReading(this.number, true)
+      this.received(chunk)
+    }
   }
 
   ended(): void {
+    this.#isEnding = true
     this.#onEnd()
   }
 
@@ -243,9 +286,8 @@ export class ReactorConnection implements Connection {
   }
 
   /** The data of `writeLater` is passed on. The system has refused `waiting` bytes. */
-  flushed(waiting: number, isQueued: boolean): void {
+  flushed(waiting: number): void {
     this.#laterBytes = 0
-    this.#mayBeQueued ||= isQueued
     if (waiting > 0) this.#isWaiting = true
   }
 

@@ -1,6 +1,6 @@
 // Reactor: serves plain connections without Node's streams. One call of the addon returns all events of a turn of
 // the event loop, and another one sends all short writes of the turn. A request then costs little beyond its two system
-// calls (native/net/reactor.h), and I/O threads can make those (docs/internals/io-threads.md).
+// calls (native/net/reactor.h), and I/O threads can take over a socket (docs/internals/io-threads.md).
 //
 // The chunks that are received lie one after the other in a slab, a buffer that connections share. Any part of a chunk
 // that is kept longer than its request keeps the whole slab in memory, so slabs are no larger than the buffers into
@@ -11,8 +11,8 @@
 import { lookup } from 'node:dns/promises'
 import { getSystemErrorName } from 'node:util'
 import native from '#native'
-import { copyAll, SlabBuffer } from '../../../lib/internal/base.ts'
-import type { Address, Connection, IoThreadCounts, ListenEvents, Listener, ListenOptions } from './connection.ts'
+import { copyAll, noop, SlabBuffer } from '../../../lib/internal/base.ts'
+import type { Address, ListenAddress, ListenEvents, Listener } from './connection.ts'
 import { ReactorConnection, type ReactorPort } from './reactor-connection.ts'
 import { turn } from './turn.ts'
 
@@ -25,8 +25,8 @@ const pollsMax = 16
 const backlog = 511
 const sendBytes = 64 * 2 ** 10
 const partsMax = 1_024
-/** Waking a thread costs about as much as one send. And with fewer replies in a turn, the event loop has time to spare. */
-const threadPartsMin = 8
+/** With fewer replies in a turn, the event loop has time to spare or too few clients for I/O threads. */
+const crowdedRepliesMin = 8
 const acceptRetryMs = 1_000
 
 /** The kinds of events that the addon reports. */
@@ -36,13 +36,24 @@ const end = 3
 const sent = 4
 const closed = 5
 const acceptFailed = 6
-const full = 7
+const hungUp = 7
 
 type SystemError = Error & { readonly code?: string; readonly errno?: number }
 
+/** Puts the input of a reactor in order with that of I/O threads (threads/input-order.ts). */
+export interface ReactorOrder {
+  /** It has to call `poll`. */
+  run(): void
+  inOrder(step: () => void): void
+  hungUp(connection: ReactorConnection): void
+}
+
 export class Reactor implements Listener, ReactorPort {
+  order: ReactorOrder | undefined
+  /** Is called with the number of connections if many get a short reply together. */
+  onCrowded: (replies: number) => void = noop
   readonly #handle: native.Reactor
-  readonly #onConnection: (connection: Connection) => void
+  readonly #onConnection: (connection: ReactorConnection) => void
   readonly #onFault: (error: unknown) => void
   readonly #connections: (ReactorConnection | undefined)[] = []
   readonly #events = new Int32Array(3 + 3 * eventsMax)
@@ -50,6 +61,7 @@ export class Reactor implements Listener, ReactorPort {
   /** `#slab.buffer`, which is a call into the runtime. */
   #slabMemory = this.#slab.buffer
   #used = 0
+  #reusesSlab = false
   readonly #shortWrites = Buffer.allocUnsafeSlow(sendBytes)
   #shortWritesBytes = 0
   readonly #parts = new Uint32Array(2 * partsMax)
@@ -64,21 +76,25 @@ export class Reactor implements Listener, ReactorPort {
   #isReleased = false
   readonly #closed = Promise.withResolvers<void>()
 
-  private constructor({ onConnection, onFault }: ListenEvents, ioThreads: number) {
+  private constructor({ onConnection, onFault }: ListenEvents<ReactorConnection>) {
     this.#onConnection = onConnection
     this.#onFault = onFault
-    this.#handle = native.openReactor(() => turn.serveTogether(this.#poll), ioThreads - 1, threadPartsMin)
+    this.#handle = native.openReactor(this.#wake)
   }
 
-  /**
-   * `ioThreads` counts the calling thread. Returns undefined if the system has no epoll. Rejects with the system's error
-   * if the address cannot be used.
-   */
-  static async listen(options: ListenOptions, ioThreads = 1): Promise<Reactor | undefined> {
+  /** A reactor that has only the sockets that it borrows. Each poll overwrites the chunks of the last one. */
+  static withoutListener(onFault: (error: unknown) => void): Reactor {
+    const reactor = new Reactor({ onConnection: noop, onFault })
+    reactor.#reusesSlab = true
+    return reactor
+  }
+
+  /** Returns undefined if the system has no epoll. Rejects with the system's error if the address cannot be used. */
+  static async listen(options: ListenAddress & ListenEvents<ReactorConnection>): Promise<Reactor | undefined> {
     const [host, port] = 'path' in options ? [options.path, 0] : [(await lookup(options.host)).address, options.port]
     let reactor: Reactor
     try {
-      reactor = new Reactor(options, ioThreads)
+      reactor = new Reactor(options)
     } catch {
       return undefined
     }
@@ -95,8 +111,18 @@ export class Reactor implements Listener, ReactorPort {
     return this.#address
   }
 
-  get threadCounts(): IoThreadCounts | undefined {
-    return this.#isReleased ? undefined : native.ioThreadCounts(this.#handle)
+  get descriptor(): number | undefined {
+    return this.#isReleased ? undefined : native.descriptorOf(this.#handle)
+  }
+
+  /** The connections that it reads itself. */
+  get unlent(): ReactorConnection[] {
+    return this.#connections.filter((connection): connection is ReactorConnection => connection?.isLent === false)
+  }
+
+  /** Makes a connection of a socket that the reactor of another thread has lent. */
+  borrow(descriptor: number): ReactorConnection {
+    return this.#add(native.borrowConnection(this.#handle, descriptor))
   }
 
   limit(connectionsMax: number): void {
@@ -121,9 +147,15 @@ export class Reactor implements Listener, ReactorPort {
     this.#closed.resolve()
   }
 
-  readonly #poll = (): void => {
+  readonly #wake = (): void => {
+    if (this.order === undefined) turn.serveTogether(this.poll)
+    else this.order.run()
+  }
+
+  readonly poll = (): void => {
     for (let poll = 0; poll < pollsMax && !this.#isReleased; poll++) {
-      if (slabBytes - this.#used < roomMin) {
+      if (this.#reusesSlab) this.#used = 0
+      else if (slabBytes - this.#used < roomMin) {
         this.#slab = Buffer.allocUnsafeSlow(slabBytes)
         this.#slabMemory = this.#slab.buffer
         this.#used = 0
@@ -149,16 +181,35 @@ export class Reactor implements Listener, ReactorPort {
       if (this.#isReleased) return false
       try {
         const connection = this.#connections[number]
-        if (what === data) connection?.received(new SlabBuffer(slab, from, detail))
-        else if (what === accepted) this.#accept(number)
+        if (what === accepted) this.#accept(number)
         else if (what === acceptFailed) this.#reportAcceptError(detail)
-        else if (connection !== undefined) dispatch(connection, what)
+        else if (connection === undefined) continue
+        else if (what === data) this.#receive(connection, new SlabBuffer(slab, from, detail))
+        else this.#dispatch(connection, what)
       } catch (error) {
         this.#connections[number]?.destroy()
         this.#report(error)
       }
     }
     return isFull !== 0
+  }
+
+  #receive(connection: ReactorConnection, chunk: Buffer): void {
+    const { order } = this
+    if (order === undefined) connection.received(chunk)
+    else order.inOrder(connection.hold(chunk))
+  }
+
+  #dispatch(connection: ReactorConnection, what: number): void {
+    const { order } = this
+    if (what === sent) connection.sent()
+    else if (what === hungUp) {
+      if (!connection.destroyed) order?.hungUp(connection)
+    } else if (what === end || what === closed) {
+      const step = connection.holdEnd(what === closed)
+      if (order === undefined) step()
+      else order.inOrder(step)
+    }
   }
 
   /**
@@ -181,15 +232,20 @@ export class Reactor implements Listener, ReactorPort {
     this.#report(acceptError(errno))
     this.#acceptRetry = setTimeout(() => {
       this.#acceptRetry = undefined
-      this.#poll()
+      this.#wake()
     }, acceptRetryMs)
     this.#acceptRetry.unref()
   }
 
-  #accept(number: number): void {
+  #add(number: number): ReactorConnection {
     const connection = new ReactorConnection(number, this)
     this.#connections[number] = connection
     this.#count++
+    return connection
+  }
+
+  #accept(number: number): void {
+    const connection = this.#add(number)
     if (this.#isClosing || this.#count > this.#countMax) connection.destroy()
     else this.#onConnection(connection)
   }
@@ -218,9 +274,10 @@ export class Reactor implements Listener, ReactorPort {
     this.#isFlushPlanned = false
     const writers = this.#writers
     if (writers.length === 0) return
-    const isQueued = native.writeParts(this.#handle, this.#shortWrites, this.#parts, writers.length)
+    if (writers.length >= crowdedRepliesMin) this.onCrowded(writers.length)
+    native.writeParts(this.#handle, this.#shortWrites, this.#parts, writers.length)
     this.#shortWritesBytes = 0
-    for (let i = 0; i < writers.length; i++) writers[i]?.flushed(this.#parts[2 * i + 1] as number, isQueued)
+    for (let i = 0; i < writers.length; i++) writers[i]?.flushed(this.#parts[2 * i + 1] as number)
     writers.length = 0
   }
 
@@ -248,19 +305,17 @@ export class Reactor implements Listener, ReactorPort {
     return native.addressesOf(this.#handle, connection)
   }
 
+  lend(connection: number): number | undefined {
+    const descriptor = native.lendConnection(this.#handle, connection)
+    return descriptor < 0 ? undefined : descriptor
+  }
+
   forget({ number }: ReactorConnection): void {
     native.closeConnection(this.#handle, number)
     this.#connections[number] = undefined
     this.#count--
     this.#releaseIfClosed()
   }
-}
-
-function dispatch(connection: ReactorConnection, what: number): void {
-  if (what === sent) connection.sent()
-  else if (what === full) connection.filled()
-  else if (what === end) connection.ended()
-  else if (what === closed) connection.failed()
 }
 
 function addressOf(text: string): Address {

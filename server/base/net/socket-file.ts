@@ -50,9 +50,6 @@ function withFile(listener: Listener, file: { path: string; mode: number }, remo
   return {
     ...file,
     address: undefined,
-    get threadCounts() {
-      return listener.threadCounts
-    },
     limit: (connectionsMax) => listener.limit(connectionsMax),
     close: () => {
       if (closed === undefined) remove()

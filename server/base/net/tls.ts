@@ -5,7 +5,7 @@
 // 2. A connection keeps the certificate with which it began.
 import type { Socket } from 'node:net'
 import { getDefaultHighWaterMark, setDefaultHighWaterMark } from 'node:stream'
-import { createServer, type SecureContextOptions, type TLSSocket, type Server as TlsServer } from 'node:tls'
+import tls, { createServer, type SecureContextOptions, type TLSSocket, type Server as TlsServer } from 'node:tls'
 import type { CertificateFiles } from './certificate-files.ts'
 import { type CertificatePaths, readCertificates } from './certificates.ts'
 import { highWaterMark } from './connection.ts'
@@ -27,6 +27,12 @@ export interface TlsOptions extends CertificatePaths {
   readonly files?: ServedCertificates | undefined
 }
 
+/** TLS with certificates that another thread has read. */
+interface RenewedTls {
+  readonly clientAuth: boolean
+  readonly files: Pick<ServedCertificates, 'current' | 'onChange'>
+}
+
 export interface TlsAcceptorOptions {
   readonly handshakeMs: number
   readonly onSecure: (socket: TLSSocket) => void
@@ -39,6 +45,9 @@ export interface TlsAcceptorOptions {
 
 /** The first byte that a TLS client sends. */
 export const handshakeByte = 0x16
+
+/** The default follows from `process.argv`, which differs between threads. A session resumes only in the same context. */
+const sessionIdContext = 'varve'
 
 export const missingCaFault =
   'tls.client_auth needs tls.ca: the certificate authority that signs the certificates of clients.'
@@ -56,14 +65,15 @@ export class TlsAcceptor {
   readonly #waiting = new Map<string, Socket>()
 
   /** Throws an error with a message for the user if the files cannot be used. */
-  constructor(options: TlsOptions, acceptor: TlsAcceptorOptions) {
+  constructor(options: TlsOptions | RenewedTls, acceptor: TlsAcceptorOptions) {
     const { handshakeMs, onSecure, onPlain, asksForCertificate = false, onFailure } = acceptor
     this.#onPlain = onPlain ?? ((socket) => socket.destroy())
     this.#handshakeMs = handshakeMs
-    if (options.clientAuth === true && options.ca === undefined) throw new Error(missingCaFault)
-    this.#certificates = options.files?.current ?? readCertificates(options)
+    this.#certificates = options.files?.current ?? readCertificates(options as TlsOptions)
+    if (options.clientAuth === true && this.#certificates.ca === undefined) throw new Error(missingCaFault)
     this.#tls = createServer({
       ...this.#certificates,
+      sessionIdContext,
       requestCert: options.clientAuth === true || asksForCertificate,
       rejectUnauthorized: options.clientAuth === true,
       handshakeTimeout: handshakeMs,
@@ -71,7 +81,7 @@ export class TlsAcceptor {
     })
     this.#stopRenewing = options.files?.onChange((certificates) => {
       this.#certificates = certificates
-      this.#tls.setSecureContext(certificates)
+      this.#tls.setSecureContext({ ...certificates, sessionIdContext })
     })
     this.#tls.on('secureConnection', (socket) => {
       this.#waiting.delete(peerOf(socket))
@@ -87,6 +97,16 @@ export class TlsAcceptor {
   /** The certificates in use. A renewal replaces the object. */
   get certificates(): SecureContextOptions {
     return this.#certificates
+  }
+
+  /** With these, an acceptor on another thread resumes the sessions of this one, and has the defaults of this thread. */
+  get optionsForThread(): SecureContextOptions {
+    const defaults = {
+      maxVersion: tls.DEFAULT_MAX_VERSION,
+      ciphers: tls.DEFAULT_CIPHERS,
+      ecdhCurve: tls.DEFAULT_ECDH_CURVE
+    }
+    return { ...defaults, ...this.#certificates, ticketKeys: this.#tls.getTicketKeys() }
   }
 
   get waiting(): number {

@@ -17,7 +17,7 @@ import { endpointText } from '../../base/net/addresses.ts'
 import { type Connection, endAndLinger } from '../../base/net/connection.ts'
 import { lateEnds } from '../../base/net/late-ends.ts'
 import { type Servable, turn } from '../../base/net/turn.ts'
-import type { CommandRequest } from '../../base/protocol/description.ts'
+import type { CommandDescription, CommandRequest } from '../../base/protocol/description.ts'
 import { errorReply, type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import type { Codec } from '../../base/protocol/request.ts'
 import { RespCodec } from '../../base/protocol/resp.ts'
@@ -47,6 +47,8 @@ export interface ConnectionContext {
   readonly identity?: Identity | undefined
   /** The socket is one of Node.js (late-ends.ts). */
   readonly reportsEndLate?: boolean
+  /** Delays the input of such a socket until the closes on I/O threads are known. */
+  readonly afterCloses?: ((step: () => void) => void) | undefined
   readonly limits: Limits
   readonly memory: Memory
   /** Reports an internal error of the server; the affected connection is closed. */
@@ -229,6 +231,20 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
   /** Whether the input goes on behind the decoded requests, as that of a long pipeline does. */
   get expectsInput(): boolean {
     return this.hasInput || this.#socket.isPaused() || this.#reader.decoder.isUnfinished
+  }
+
+  /** Whether it has answered all input, and its next byte begins a request of RESP. */
+  get awaitsRequest(): boolean {
+    if (this.#isServing || this.#isWithheld || this.#endsWithReply || this.isDraining) return false
+    const { decoder, hasUndecoded } = this.#reader
+    const isBetween = decoder === this.codec && decoder.name === 'resp' && !decoder.isUnfinished && !hasUndecoded
+    return isBetween && this.unsentBytes === 0
+  }
+
+  /** Requests have bypassed it under a lease, of which this was the last. */
+  noteRequest(command: CommandDescription): void {
+    this.#isActive = true
+    this.caller.lastCommand = command
   }
 
   upcoming(countMax: number): readonly CommandRequest[] {
@@ -446,10 +462,12 @@ export class ClientConnection implements Link, Asking, Writing, Servable, Ordere
     this.#isServing = this.#isBeginning = true
     if (!awaitsEnds) turn.serve(this)
     else {
-      lateEnds.whenKnown(() => {
+      const serve = (): void => {
         this.#order.received()
         turn.serve(this)
-      })
+      }
+      const { afterCloses } = this.#context
+      lateEnds.whenKnown(afterCloses === undefined ? serve : () => afterCloses(serve))
     }
   }
 

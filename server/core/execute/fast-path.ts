@@ -115,7 +115,7 @@ function lookupsIn(version: 2 | 3) {
       const micros = ((performance.now() - beganMs) * 1_000) / (keys.count - keys.from)
       for (let i = 0; i < askers.length; i++) askers[i]?.answered(replies[i], micros)
     })
-  return { alone, gathering: new Gathering(run) }
+  return { alone, run, gathering: new Gathering(run) }
 }
 
 const lookups = { 2: lookupsIn(2), 3: lookupsIn(3) }
@@ -123,6 +123,10 @@ const lookups = { 2: lookupsIn(2), 3: lookupsIn(3) }
 /** Answers the GETs together with those of other connections. */
 export const gatherGets = (asker: Asker, { reads, version }: Caller, barrier: Barrier): void =>
   lookups[version].gathering.add(asker, reads, barrier)
+
+/** Answers the GETs of several connections at once. */
+export const answerTogether = (askers: readonly Asker[], reads: Reads, version: 2 | 3): void =>
+  lookups[version].run(askers, reads)
 
 /** Answers the first GETs of a burst at once. A read barrier has to have passed. */
 export const answerGets = (burst: Burst, { reads, version }: Caller): Encoded | undefined =>

@@ -604,7 +604,7 @@ function throttleOf(requests: readonly AdmittedRequest[], throttle: WriteThrottl
 }
 
 /** The reply of a blocking command is never delayed, because its client may leave meanwhile. */
-function mayAddData(request: AdmittedRequest): boolean {
+export function mayAddData(request: AdmittedRequest): boolean {
   const { kind, command, args } = request
   if (kind !== 'write' || isJoined(request) || command.blocking !== undefined) return false
   return !command.isWrite || addsData(command, args)

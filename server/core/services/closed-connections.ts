@@ -193,6 +193,8 @@ export class ClosedConnections {
   isOverloaded = false
   /** Gets each kind of event at most once a tick. */
   onEvent: ((event: ClosedEvent) => void) | undefined
+  /** Is called for each connection that is added. */
+  onClosed: (() => void) | undefined
   readonly #store: Pick<Store, 'hurry'>
   readonly #statistics: Statistics
   readonly #table: Table = { byKey: new Map(), count: 0, filters: new Map() }
@@ -229,6 +231,7 @@ export class ClosedConnections {
     this.#all.add(closed)
     this.#unscanned.add(closed)
     this.isEmpty = false
+    this.onClosed?.()
     this.#recent.closed++
     if (!this.#isRenewing) setImmediate(() => this.#renewArrival())
     this.#isRenewing = true

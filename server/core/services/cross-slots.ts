@@ -31,17 +31,17 @@ export class CrossSlots {
 
   /** Counts for this time from now on, and returns the counts so far. They begin at 0 unless counting is on. */
   countFor(ms: number): CrossSlotReport {
-    if (!this.#isOn() && ms > 0) [this.#id, this.#counts] = [randomUUID(), new Map()]
+    if (!this.isOn() && ms > 0) [this.#id, this.#counts] = [randomUUID(), new Map()]
     this.#untilMs = ms > 0 ? this.#nowMs() + ms : undefined
     return { id: this.#id, commands: [...this.#counts.values()] }
   }
 
   /** Has to be called for each attempt of a request. Undefined while counting is off. */
   begin(): UsedSlots | undefined {
-    return this.#isOn() ? new UsedSlots(this.#counts) : undefined
+    return this.isOn() ? new UsedSlots(this.#counts) : undefined
   }
 
-  #isOn(): boolean {
+  isOn(): boolean {
     if (this.#untilMs !== undefined && this.#nowMs() >= this.#untilMs) this.#untilMs = undefined
     return this.#untilMs !== undefined
   }

@@ -108,6 +108,13 @@ export class KeyUsage implements Observer {
     if (this.#quota.eviction === undefined) this.#accessed[db.tableHashOf(key) >>> cellShift] = this.#now
   }
 
+  /** Notes a read of an I/O thread, by the `keyHash` and the `tableHash` of its key. */
+  noteHashes(ofKey: number, ofTable: number): void {
+    const { eviction } = this.#quota
+    if (eviction === undefined) this.#accessed[ofTable >>> cellShift] = this.#now
+    else eviction.touch(ofKey)
+  }
+
   answeredBurst({ burst: { name, source, spans, from }, count }: AnsweredBurst, client: ObservedClient): void {
     if (client.isNoTouch) return
     const evictors = name === 'GET' ? this.#evictorsOf(client.database) : undefined

@@ -42,6 +42,16 @@ export class SlowLog implements Observer {
     return this.#entries.length
   }
 
+  /** A command that takes less is neither recorded nor a spike. */
+  get notedMicrosMin(): number {
+    const never = 2 ** 31 - 1
+    return Math.min(
+      this.thresholdMicros < 0 ? never : this.thresholdMicros,
+      1_000 * this.spikes.thresholdMs || never,
+      never
+    )
+  }
+
   get lengthMax(): number {
     return this.#lengthMax
   }

@@ -24,6 +24,7 @@ import { LibraryWrites } from './library-writes.ts'
 import { DecisionQueue } from './queue.ts'
 import { PinnedDatabase, readEntries, readValues } from './reading.ts'
 import type {
+  Attachable,
   Decision,
   Entry,
   Key,
@@ -82,6 +83,7 @@ export class DatabaseStore implements Store {
   readonly reads: Reads
   readonly isAlwaysSynced: boolean
   readonly expiryTime: ExpiryTime
+  attachable: Attachable | undefined
   readonly #queue: DecisionQueue
 
   private constructor(database: Database<Buffer, Buffer>, isAlwaysSynced: boolean, library?: LibraryWrites) {
@@ -115,10 +117,11 @@ export class DatabaseStore implements Store {
   }
 
   static async open(path: string, options: DatabaseStoreOptions = {}): Promise<DatabaseStore> {
-    return new DatabaseStore(
-      await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', ...openOptionsOf(options) }),
-      options.durability === 'sync'
-    )
+    const database = await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', ...openOptionsOf(options) })
+    const store = new DatabaseStore(database, options.durability === 'sync')
+    // Another thread would let entries expire by the system's clock.
+    if (options.clock === undefined) store.attachable = { path: database.path, encryptionKey: options.encryptionKey }
+    return store
   }
 
   /** A store on a database that its program goes on using, and closes itself. */
@@ -201,7 +204,7 @@ export class DatabaseStore implements Store {
   }
 }
 
-const readsOf = (databases: Databases): Reads => ({
+export const readsOf = (databases: Databases): Reads => ({
   barrier: () => undefined,
   getRespEncoded: (keys, respOutput) => databases.spaceOf(0).getRespEncoded(keys, respOutput),
   latest: (isShortOnly) => databases.source(false, isShortOnly === true ? 'short' : 'bounded'),

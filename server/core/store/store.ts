@@ -331,6 +331,12 @@ export interface ShardState {
   ): Promise<void>
 }
 
+/** What an I/O thread needs to attach to the database. */
+export interface Attachable {
+  readonly path: string
+  readonly encryptionKey: string | Uint8Array | undefined
+}
+
 /** @internal */
 export interface Store extends BasicStore {
   readonly databases: StoredDatabases
@@ -347,6 +353,8 @@ export interface Store extends BasicStore {
   readonly shard?: ShardState | undefined
   /** Only if a program also writes to the database, through the library. */
   readonly library?: Library | undefined
+  /** Missing if only this thread can answer reads. */
+  readonly attachable?: Attachable | undefined
   /** Only without a cluster: the time by which entries expire. */
   readonly expiryTime?: ExpiryTime
   /** Each write waits for a sync, or for the commit of a cluster. */

@@ -56,7 +56,7 @@ export function createObjects(): NativeObjects {
     alarm: native.openReadAlarm(engine, () => {}),
     position: native.openPositionFile(fs, '/d/POSITION', true),
     tail: native.openTail(fs, '/d/1.wal', 1, 1) as native.Tail,
-    reactor: isLinux ? native.openReactor(() => {}, 1, 1) : (0 as native.Reactor)
+    reactor: isLinux ? native.openReactor(() => {}) : (0 as native.Reactor)
   }
 }
 
@@ -100,7 +100,11 @@ const lookup: Make = ({ engine }) => [engine, 0, 'key', -1, 0, 2]
 
 export const reactorFunctions: readonly FunctionName[] = [
   'openReactor',
-  'ioThreadCounts',
+  'descriptorOf',
+  'hasEvents',
+  'lendConnection',
+  'borrowConnection',
+  'duplicateSocket',
   'listen',
   'stopListening',
   'takeEvents',
@@ -350,8 +354,12 @@ export const validArguments: Record<FunctionName, Make> = {
     const output = { path: '/d/2.sst', id: idOf(2) }
     return [engine, { memtables: [memtable], output, table: tableOptions, facts }]
   },
-  openReactor: () => [() => {}, 1, 1],
-  ioThreadCounts: ({ reactor }) => [reactor],
+  openReactor: () => [() => {}],
+  descriptorOf: ({ reactor }) => [reactor],
+  hasEvents: ({ reactor }) => [native.descriptorOf(reactor)],
+  lendConnection: ({ reactor }) => [reactor, 0],
+  borrowConnection: ({ reactor }) => [reactor, native.descriptorOf(native.openReactor(() => {}))],
+  duplicateSocket: ({ reactor }) => [native.descriptorOf(reactor)],
   listen: ({ reactor }) => [reactor, '127.0.0.1', 0, 10],
   stopListening: ({ reactor }) => [reactor],
   takeEvents: ({ reactor }) => [reactor, bytes(100), 10, new Int32Array(30)],

@@ -138,7 +138,7 @@ export class Notifications implements Observer {
     return this.#flags !== '' || this.#members.size > 0
   }
 
-  ignores(_: ObservedClient, { flags }: CommandDescription): boolean {
+  ignores(_: ObservedClient | undefined, { flags }: Pick<CommandDescription, 'flags'>): boolean {
     return ![...(flags.includes('write') ? '$gnoc' : 'm')].some((flag) => this.#wants(flag))
   }
 

@@ -130,7 +130,7 @@ export class Statistics implements Observer {
       const { command } = requests[start] as ObservedRequest
       while (end < replies.length && isPlainCall(requests[end] as ObservedRequest, command, replies[end] as Reply))
         end++
-      if (end > start) this.#add(command.name, micros, end - start)
+      if (end > start) this.add(command.name, micros, end - start)
       else this.#answeredOne(requests[start] as ObservedRequest, replies[end++] as Reply, micros)
     }
   }
@@ -149,7 +149,7 @@ export class Statistics implements Observer {
     const [first] = replies
     if (first?.kind !== 'encoded') for (const reply of replies) this.#ran(name, micros, reply)
     else {
-      this.#add(name, micros, count)
+      this.add(name, micros, count)
       if (name !== 'GET') return
       const misses = missesIn(first.bytes)
       this.#counts.hits += count - misses
@@ -158,7 +158,7 @@ export class Statistics implements Observer {
   }
 
   #ran(name: string, micros: number, sent: Reply): void {
-    this.#add(name, micros, 1)
+    this.add(name, micros, 1)
     if (this.replied(name, sent)) this.#counts.failures++
   }
 
@@ -178,7 +178,8 @@ export class Statistics implements Observer {
     return true
   }
 
-  #add(name: string, micros: number, count: number): void {
+  /** Counts calls that have succeeded, and have taken this long each. */
+  add(name: string, micros: number, count: number): void {
     const tally = this.#tallyOf(name)
     tally.calls += count
     tally.micros += micros * count
@@ -224,7 +225,7 @@ const minus = 0x2d
 const zero = 0x30
 
 /** Counts `$-1` and `_` among the encoded replies to GETs. The others are bulk strings. */
-function missesIn(bytes: Uint8Array): number {
+export function missesIn(bytes: Uint8Array): number {
   // An import from another bundle would be read again for each digit.
   const lengthEnd = carriageReturn
   let misses = 0

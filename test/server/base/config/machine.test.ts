@@ -5,7 +5,13 @@ import { connectionsFor, ioThreadsFor, quotaCores } from '../../../../server/bas
 const GiB = 2 ** 30
 
 test('up to two cores have one I/O thread, and no machine has more than eight', () => {
-  expect([0.5, 1, 2, 2.9, 3, 4, 8, 9, 192].map(ioThreadsFor)).toEqual([1, 1, 1, 1, 2, 3, 7, 8, 8])
+  expect([0.5, 1, 2, 2.9, 3, 4, 8, 9, 192].map((cores) => ioThreadsFor(cores, 64 * GiB))).toEqual([
+    1, 1, 1, 1, 3, 4, 8, 8, 8
+  ])
+})
+
+test('each further I/O thread needs half a GiB of memory', () => {
+  expect([0.25, 0.5, 1, 2, 4].map((size) => ioThreadsFor(16, size * GiB))).toEqual([1, 1, 3, 5, 8])
 })
 
 test.each([
@@ -61,6 +67,7 @@ test.each([
   { descriptors: 8192, memoryBytes: 64 * GiB, connections: 3396 },
   { descriptors: 8192, memoryBytes: 64 * GiB, storage: { openFilesMax: 6000 }, connections: 1492 },
   { descriptors: 8192, memoryBytes: 64 * GiB, http: { rest: true }, connections: 1698 },
+  { descriptors: 8192, memoryBytes: 64 * GiB, lendsTls: true, connections: 1698 },
   { descriptors: 1024, memoryBytes: 64 * GiB, connections: 1000 },
   { descriptors: undefined, memoryBytes: 64 * GiB, connections: 1000 }
 ])('$descriptors descriptors and $memoryBytes bytes allow $connections connections', (row) => {

@@ -7,8 +7,9 @@ import { afterEach, describe, expect, test } from 'vitest'
 import {
   type Connection,
   endAndLinger,
-  type Listener,
-  type ListenOptions
+  type ListenAddress,
+  type ListenEvents,
+  type Listener
 } from '../../../../server/base/net/connection.ts'
 import { NodeListener } from '../../../../server/base/net/node-listener.ts'
 import { Reactor } from '../../../../server/base/net/reactor.ts'
@@ -18,7 +19,7 @@ import { randomOf } from '../../support/random.ts'
 import { bytesOf, requestOf } from '../../support/raw-client.ts'
 import { clientOf, served } from '../../support/served.ts'
 
-type Listen = (options: ListenOptions) => Promise<Listener | undefined>
+type Listen = (options: ListenAddress & ListenEvents) => Promise<Listener | undefined>
 
 /** A listener with its connections, in order, and its clients. All are closed after the test. */
 class Open {
