@@ -212,6 +212,7 @@ export class Server {
     const { closedConnections } = this.#activity
     const acceptor = this.#tlsAcceptor
     const threads = new IoThreads({
+      version: version(),
       countMax,
       leasing: this.#leases,
       tls: () =>

@@ -194,7 +194,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/core/threads': [
     'lib',
     ...internal('base workspace collections'),
-    ...base('protocol net'),
+    ...base('protocol net config'),
     ...core('store auth services commands execute connection'),
     ...commands('base')
   ],

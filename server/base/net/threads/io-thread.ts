@@ -9,7 +9,7 @@ import type { InputOrder } from './input-order.ts'
 import { counted, type ThreadData, toMain, toThread } from './records.ts'
 import { RemoteSocket, type SocketThread } from './remote-socket.ts'
 
-export interface ThreadContext extends Pick<ThreadData, 'reactors' | 'tls' | 'reading'> {
+export interface ThreadContext extends Pick<ThreadData, 'version' | 'reactors' | 'tls' | 'reading'> {
   readonly order: InputOrder
   readonly endedSharers: Set<Sharer>
   readonly share: SocketThread['share']
@@ -45,7 +45,7 @@ export class IoThread implements SocketThread, RecordReader {
   #hasExited = false
 
   constructor(context: ThreadContext) {
-    const { order, reactors, tls, reading } = context
+    const { order, version, reactors, tls, reading } = context
     const wakes = new MessageChannel()
     const renewals = new MessageChannel()
     const memory = channelMemory()
@@ -57,7 +57,7 @@ export class IoThread implements SocketThread, RecordReader {
     this.#context = context
     this.#worker = new Worker(createRequire(import.meta.url).resolve('#io-thread'), {
       name: 'varve-io',
-      workerData: { ...shared, ...ports, reactors, tls, reading } satisfies ThreadData,
+      workerData: { ...shared, ...ports, version, reactors, tls, reading } satisfies ThreadData,
       transferList: Object.values(ports),
       execArgv: process.execArgv.filter((flag) => flag === '--enable-source-maps'),
       resourceLimits

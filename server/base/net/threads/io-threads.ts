@@ -29,6 +29,8 @@ export interface Leasing {
 }
 
 export interface IoThreadsOptions {
+  /** @see ThreadData.version */
+  readonly version: string
   /** Without the main thread. */
   readonly countMax: number
   readonly leasing: Leasing | undefined
@@ -207,9 +209,10 @@ export class IoThreads implements ReactorOrder {
   }
 
   #start(): void {
-    const { leasing, tls, hasClosed, onFault } = this.#options
+    const { version, leasing, tls, hasClosed, onFault } = this.#options
     try {
       const thread = new IoThread({
+        version,
         order: this.#order,
         reactors: this.#reactors.flatMap(({ descriptor }) => descriptor ?? []),
         tls: tls(),

@@ -67,6 +67,8 @@ export interface ThreadTls {
 }
 
 export interface ThreadData<Reading = unknown> {
+  /** That of the server. A thread may start after the installed package was replaced. */
+  readonly version: string
   readonly memory: SharedArrayBuffer
   readonly port: MessagePort
   readonly counts: Float64Array
