@@ -43,7 +43,10 @@ async function using(server, work) {
 }
 
 const withVarve = async (directory, threads, work, env = {}) =>
-  using(await serving(spawnVarve(['--port', '0', '--data-dir', directory, '--io-threads', `${threads}`], { env })), work)
+  using(
+    await serving(spawnVarve(['--port', '0', '--data-dir', directory, '--io-threads', `${threads}`], { env })),
+    work
+  )
 
 function withTls(directory, threads, work) {
   const fileOf = (name) => join(directory, 'certs', `${name}.pem`)

@@ -233,7 +233,13 @@ function cores(sections) {
   if (sections.cores === undefined) return unmeasured('cores')
   const { share, clients, threads, results } = sections.cores
   const [few, many] = threads
-  const names = { varve: 'varve', tls: 'varve, TLS', line: 'varve, line protocol', leader: 'varve, leader of three', ...rivalsOfCores }
+  const names = {
+    varve: 'varve',
+    tls: 'varve, TLS',
+    line: 'varve, line protocol',
+    leader: 'varve, leader of three',
+    ...rivalsOfCores
+  }
   const order = unique(results.map(({ command }) => command))
   const rows = results
     .toSorted((a, b) => order.indexOf(a.command) - order.indexOf(b.command))
