@@ -79,7 +79,7 @@ const summaryLines = {
     'counters, collections, scripts, BullMQ': ({ rival }) => rival === 'Redis',
     'more data than memory': () => true
   },
-  'a model of a server with 8 I/O threads': { 'GET, SET, INCR, HSET': () => true },
+  'a model of a server with I/O threads': { 'GET, SET, INCR, HSET': () => true },
   cluster: { 'writes and reads': () => true }
 }
 
@@ -96,7 +96,7 @@ function summary(sections) {
   const parts = {
     library: [...libraryRows(sections), ...rowsOf('beyond_memory')],
     server: rowsOf('server', 'queue', 'large_server'),
-    'a model of a server with 8 I/O threads': coresRows(sections),
+    'a model of a server with I/O threads': coresRows(sections),
     cluster: rowsOf('cluster')
   }
   const lines = Object.entries(summaryLines).flatMap(([part, takes]) => {
