@@ -1,4 +1,4 @@
-// Leases: decides on the main thread whose requests may bypass their connection, and accounts for them. An I/O
+// Leases: decides on the main thread which requests may bypass their connection, and accounts for them. An I/O
 // thread answers such reads itself (thread-reads.ts), and such writes run together (shared-writes.ts).
 //
 // A connection has a lease from the moment at which it is idle until its thread passes on further input. Only that input

@@ -94,7 +94,7 @@ export class SharedWrites implements Decision<void> {
     this.#epoch = sharing.epoch
   }
 
-  get unanswered(): readonly Pick<Write, 'sharer' | 'request'>[] {
+  get unanswered(): Write[] {
     return this.#writes.filter(({ isWithdrawn }) => !isWithdrawn)
   }
 
@@ -151,7 +151,7 @@ export class SharedWrites implements Decision<void> {
   }
 
   #attempt(workspace: Workspace): number {
-    const left = this.#writes.filter(({ isWithdrawn }) => !isWithdrawn)
+    const left = this.unanswered
     let units = 0
     // They may have waited for long, and the rights in `#caller` hold only within their epoch.
     const attempts = this.#sharing.epoch === this.#epoch ? attemptsMax : 0

@@ -38,7 +38,7 @@ export class IoThread implements SocketThread, RecordReader {
   readonly #freeIds: number[] = []
   readonly #written: RemoteSocket[] = []
   readonly #unseen: RemoteSocket[] = []
-  /** The sockets of a thread that has ended, whose connections have yet to learn of that. */
+  /** The sockets that were open when the thread ended. The next round fails their connections. */
   #lost: RemoteSocket[] = []
   #isFlushPlanned = false
   #isClosing = false

@@ -168,7 +168,7 @@ export class IoThreads implements ReactorOrder {
     this.#order.noteClosed()
   }
 
-  /** Has to be called about once a second. It also takes the reports that have woken nobody. */
+  /** Has to be called about once a second. It also takes the reports of reads, which do not wake this thread. */
   tick(): void {
     if (this.#threads.length > 0) this.#order.run()
     this.#showRequests()

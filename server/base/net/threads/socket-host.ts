@@ -130,7 +130,7 @@ export class SocketHost<Profile> implements Host<Profile>, RecordReader {
 
   readonly #endTurn = (): void => {
     if (this.#keeping.length > 0) {
-      // The main thread has its input first, and may have closed a connection since its lease.
+      // The flush lets the main thread work meanwhile. Its records may close a connection that has a lease.
       this.#channel.flush()
       this.#receive()
       this.#answer()
