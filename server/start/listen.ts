@@ -2,7 +2,13 @@
 
 import { messageOf } from '../../lib/internal/base.ts'
 import type { ServerConfig } from '../base/config/config.ts'
-import { connectionsFor, ioThreadsFor, usableCores } from '../base/config/machine.ts'
+import {
+  connectionsFor,
+  ioThreadsFor,
+  ioThreadsWithin,
+  memoryBytesPerThreadMin,
+  usableCores
+} from '../base/config/machine.ts'
 import { version } from '../base/config/version.ts'
 import { endpointText, isWildcard } from '../base/net/addresses.ts'
 import type { CertificateFiles } from '../base/net/certificate-files.ts'
@@ -52,7 +58,7 @@ export async function listen(
 ): Promise<Server> {
   const { Server } = await import('./server.ts')
   const { host, port, hasTcp, socket, insecure } = config.server
-  const ioThreads = config.server.ioThreads ?? ioThreadsFor(usableCores())
+  const ioThreads = ioThreadsOf(config, log)
   const lendsTls = ioThreads > 1 && parts.tls !== undefined
   const connectionsMax = config.limits.connectionsMax ?? connectionsFor({ ...config, lendsTls })
   const given = Object.entries(config.limits).filter(([, value]) => value !== undefined)
@@ -93,6 +99,17 @@ export async function listen(
     const setting = clusterPort === undefined ? names.port : 'server.cluster_port'
     throw listenFailure(error, { host, port: clusterPort ?? port }, { ...names, port: setting })
   }
+}
+
+function ioThreadsOf({ server }: ServerConfig, log: Log): number {
+  const wanted = server.ioThreads ?? ioThreadsFor(usableCores())
+  const count = ioThreadsWithin(wanted)
+  const neededMiB = (wanted * memoryBytesPerThreadMin) / 2 ** 20
+  if (count < wanted)
+    log.warn(
+      `server.io_threads is lowered to ${count}, because ${wanted} threads need ${neededMiB} MiB of memory. Give the server more memory, or remove the setting.`
+    )
+  return count
 }
 
 export const tlsOf = (

@@ -6,11 +6,20 @@ const ioThreadsMax = 8
 
 /** A thread under load takes about a tenth of this. */
 const memoryBytesPerThread = 512 * 2 ** 20
+/** With less, the threads would take memory that the database and the requests count on. */
+export const memoryBytesPerThreadMin: number = 256 * 2 ** 20
 
 /** A single further thread would have all the sockets, and serve them no faster than the main thread does. */
-export function ioThreadsFor(cores: number, memoryBytes: number = availableMemoryBytes()): number {
-  const count = Math.floor(Math.min(cores, 1 + memoryBytes / memoryBytesPerThread, ioThreadsMax))
-  return count < 3 ? 1 : count
+const usefulThreads = (count: number): number => (count < 3 ? 1 : Math.floor(count))
+
+/** The default of `server.io_threads`. */
+export const ioThreadsFor = (cores: number, memoryBytes: number = availableMemoryBytes()): number =>
+  usefulThreads(Math.min(cores, 1 + memoryBytes / memoryBytesPerThread, ioThreadsMax))
+
+/** Returns `wanted`, or fewer threads if it does not fit into the memory. */
+export function ioThreadsWithin(wanted: number, memoryBytes: number = availableMemoryBytes()): number {
+  const fitting = memoryBytes / memoryBytesPerThreadMin
+  return wanted <= fitting ? wanted : usefulThreads(fitting)
 }
 
 /**

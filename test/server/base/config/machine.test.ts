@@ -1,6 +1,6 @@
 // The defaults that follow the machine.
 import { expect, test } from 'vitest'
-import { connectionsFor, ioThreadsFor, quotaCores } from '../../../../server/base/config/machine.ts'
+import { connectionsFor, ioThreadsFor, ioThreadsWithin, quotaCores } from '../../../../server/base/config/machine.ts'
 
 const GiB = 2 ** 30
 
@@ -12,6 +12,19 @@ test('up to two cores have one I/O thread, and no machine has more than eight', 
 
 test('each further I/O thread needs half a GiB of memory', () => {
   expect([0.25, 0.5, 1, 2, 4].map((size) => ioThreadsFor(16, size * GiB))).toEqual([1, 1, 3, 5, 8])
+})
+
+test('a number of I/O threads that the user has set is lowered to what fits into the memory', () => {
+  const sizes = [0.125, 0.25, 0.5, 0.75, 1, 2, 64]
+  expect(sizes.map((size) => ioThreadsWithin(8, size * GiB))).toEqual([1, 1, 1, 3, 4, 8, 8])
+  expect(sizes.map((size) => ioThreadsWithin(2, size * GiB))).toEqual([1, 1, 2, 2, 2, 2, 2])
+})
+
+test('the default number of I/O threads always fits into the memory', () => {
+  for (let bytes = GiB / 8; bytes <= 8 * GiB; bytes += GiB / 8) {
+    const count = ioThreadsFor(16, bytes)
+    expect(ioThreadsWithin(count, bytes)).toBe(count)
+  }
 })
 
 test.each([
