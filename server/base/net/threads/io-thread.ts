@@ -27,7 +27,6 @@ export class IoThread implements SocketThread, RecordReader {
   readonly counts: Float64Array = new Float64Array(new SharedArrayBuffer(8 * counted.length))
   readonly endedSharers: Set<Sharer>
   readonly share: SocketThread['share']
-  isReady = false
   socketCount = 0
   readonly #context: ThreadContext
   readonly #worker: Worker
@@ -69,6 +68,10 @@ export class IoThread implements SocketThread, RecordReader {
       cause = error
     })
     this.#exited = new Promise((resolve) => this.#worker.once('exit', resolve)).then(() => this.#lose(cause))
+  }
+
+  get isReady(): boolean {
+    return this.counts[counted.isReady] === 1
   }
 
   /** Returns undefined if the connection cannot be lent at present. */
@@ -146,7 +149,6 @@ export class IoThread implements SocketThread, RecordReader {
       if (kind >= toMain.report) this.#context.onReport(kind, payload)
       else if (kind === toMain.closed) this.#release(id)
       else if (kind === toMain.fault) this.#context.onFault(new Error(`An I/O thread has a fault: ${payload}`))
-      else if (kind === toMain.ready) this.isReady = true
       else this.#sockets[id]?.record(kind, value, payload)
     } catch (error) {
       if (kind < toMain.report && kind !== toMain.fault) this.#sockets[id]?.fail()

@@ -258,7 +258,7 @@ export class IoThreads implements ReactorOrder {
   hungUp(connection: ReactorConnection): void {
     const { port } = connection
     // No request precedes a handshake. So a health check that connects and closes need not hold all input until a thread is up.
-    const isStarting = this.#handshakes.get(connection)?.counts[counted.hasBegun] === 0
+    const isStarting = this.#handshakes.get(connection)?.isReady === false
     if (isStarting && (this.#options.tls()?.mode ?? 'require') === 'require') return
     if (port instanceof RemoteSocket) {
       port.recall()

@@ -27,36 +27,35 @@ export const toThread = {
 } as const
 
 export const toMain = {
-  ready: 1,
   /** The TLS handshake has succeeded, or the client may do without one. */
-  secure: 2,
-  data: 3,
-  end: 4,
-  gone: 5,
-  recalled: 6,
+  secure: 1,
+  data: 2,
+  end: 3,
+  gone: 4,
+  recalled: 5,
   /** The system has taken this many bytes, and has room for more. */
-  sent: 7,
+  sent: 6,
   /** The system has taken this many bytes, and refuses more. */
-  full: 8,
+  full: 7,
   /** The system has taken all bytes before `finish`. */
-  finished: 9,
+  finished: 8,
   /** The thread has stopped using the descriptor, and the id is free. */
-  closed: 10,
+  closed: 9,
   /** The thread has answered reads. The value is the last command. */
-  answered: 11,
+  answered: 10,
   /** The payload is the text of an error. */
-  fault: 12,
+  fault: 11,
   /** Like `data`, but it is a single write under a lease. The value is its command. */
-  shared: 13,
+  shared: 12,
   /** This kind and all later ones belong to the `Reader`. */
-  report: 14
+  report: 13
 } as const
 
 /** The input that a thread passes on without `taken`, and the output that it is sent without `sent`. */
 export const windowBytes = { input: 64 * 2 ** 10, output: 128 * 2 ** 10 } as const
 
-/** The positions in `ThreadData.counts`. `hasBegun` becomes 1 before the thread uses its first socket. */
-export const counted = { sends: 0, reads: 1, cpuMicros: 2, hasBegun: 3, length: 4 } as const
+/** The positions in `ThreadData.counts`. `isReady` becomes 1 before the thread uses its first socket. */
+export const counted = { sends: 0, reads: 1, cpuMicros: 2, isReady: 3, length: 4 } as const
 
 export interface ThreadTls {
   readonly mode: TlsMode | undefined

@@ -67,8 +67,7 @@ export class SocketHost<Profile> implements Host<Profile>, RecordReader {
   /** Resolves when the main thread has told it to exit. */
   static run<Profile>(data: ThreadData, reader: Reader<Profile> | undefined): Promise<void> {
     const host = new SocketHost(data, reader)
-    data.counts[counted.hasBegun] = 1
-    host.put(toMain.ready, 0)
+    data.counts[counted.isReady] = 1
     host.#receive()
     return host.#exit.promise
   }
