@@ -66,14 +66,17 @@ test('a value is stored whole, and shown in the slow log, although the memory of
 
 const dist = new URL('../../../dist/server/', import.meta.url)
 const measuredServer = `
+  import { once } from 'node:events'
   import { Server } from '${dist}start/server.js'
   import { DatabaseStore } from '${dist}core/store/stand-alone.js'
   const store = await DatabaseStore.open(process.argv[1])
   const server = await Server.listen({ store, port: 0, limits: { bulkBytesMax: 2 ** 29, requestBytesMax: 2 ** 30 } })
+  process.send(server.address.port)
+  await once(process, 'message')
   const before = process.memoryUsage.rss()
   let peak = before
   setInterval(() => { peak = Math.max(peak, process.memoryUsage.rss()) }, 1)
-  process.send(server.address.port)
+  process.send('measuring')
   process.on('message', async () => {
     await store.database.flush()
     process.send(peak - before)
@@ -87,6 +90,10 @@ test('a long value is in memory at most twice on its way from the socket to a ta
     if (child.kill('SIGKILL')) await once(child, 'exit')
   })
   const [port] = await once(child, 'message')
+  // If I/O threads are forced, each gets one of these clients. So the memory for their start is not counted.
+  for (let i = 0; i < 3; i++) await (await peerAt({ port })).ask([requestOf('PING')])
+  child.send('measure')
+  await once(child, 'message')
   const value = Buffer.alloc(128 * MiB, 'abc')
   expect(await (await peerAt({ port })).ask([requestOf('SET', 'a', value)])).toEqual(['+OK\r\n'])
   child.send('flush')
