@@ -35,6 +35,9 @@ export const systemSpace = 0
 
 export const spaceNameOf = (position: number): string => `redis-db${position}`
 
+/** The key under which the system space has the id of a space. */
+export const spaceRecordKeyOf = (position: number): string => `space:${spaceNameOf(position)}`
+
 const nameAt = (position: number): string => (position === 0 ? '' : spaceNameOf(position))
 
 export const spaceNames: readonly string[] = databaseIndexes.map(nameAt)
@@ -201,7 +204,7 @@ export class Databases {
   storedIdAt(position: number): number | undefined {
     const id = this.#spaces[position]?.storedId ?? this.spaceAt(position).storedId
     // The record of a new space is visible with its first write, but its object has the id only once that is durable.
-    return id ?? (this.#engine.system.getSync(`space:${spaceNameOf(position)}`) as { id: number } | undefined)?.id
+    return id ?? (this.#engine.system.getSync(spaceRecordKeyOf(position)) as { id: number } | undefined)?.id
   }
 
   /** The sequence of the last swap of the database; 0 if there was none. */

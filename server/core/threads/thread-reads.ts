@@ -11,8 +11,8 @@ import { keysOf } from '../../base/protocol/description.ts'
 import type { Caller, ServerView } from '../commands/base/caller.ts'
 import { answerTogether } from '../execute/fast-path.ts'
 import { missesIn } from '../services/statistics/statistics.ts'
-import { Databases, positionsKey, systemSpace } from '../store/databases.ts'
-import { systemDatabase } from '../store/store.ts'
+import { Databases, positionsKey, spaceRecordKeyOf, systemSpace } from '../store/databases.ts'
+import { databaseIndexes, systemDatabase } from '../store/store.ts'
 import { BurstChunk, JobChunk, runChunks } from './chunks.ts'
 import { LeasedInput } from './leased-input.ts'
 import { ReadTally } from './read-reports.ts'
@@ -25,6 +25,7 @@ export interface ThreadProfile {
 }
 
 const positionsBytes = Buffer.from(positionsKey)
+const spaceRecordKeys = databaseIndexes.map((position) => Buffer.from(spaceRecordKeyOf(position)))
 const versions = [2, 3] as const
 
 export class ThreadReads implements Reader<ThreadProfile> {
@@ -109,6 +110,7 @@ export class ThreadReads implements Reader<ThreadProfile> {
       const swapSequence = this.#lastSwap()
       if (swapSequence !== this.#swapSequence) this.#databases.invalidate()
       this.#swapSequence = swapSequence
+      this.#touchSpaceRecords(bursts, others)
       for (const version of versions) {
         const alike = bursts.filter(({ caller }) => caller.version === version)
         if (alike.length > 0) answerTogether(alike, reads, version)
@@ -129,9 +131,22 @@ export class ThreadReads implements Reader<ThreadProfile> {
     }
   }
 
-  /** The main thread may swap two databases at any moment. It may be waiting for this thread, which must not wait for the disk. */
+  /** The main thread may swap two databases at any moment. */
   #lastSwap(): number | undefined {
-    return this.#database.source({ idOf: () => systemSpace }).get(systemDatabase, positionsBytes, false)?.sequence
+    return this.#sequenceOfRecord(positionsBytes)
+  }
+
+  /** `Databases` reads the record of a space even from the disk, so this makes sure that it is in memory. */
+  #touchSpaceRecords(bursts: readonly BurstChunk[], others: readonly JobChunk[]): void {
+    const positions = new Set<number>()
+    for (const { caller } of bursts) positions.add(this.#databases.positionOf(caller.database))
+    for (const { job } of others) positions.add(this.#databases.positionOf(job.caller.database))
+    for (const position of positions) if (position !== 0) this.#sequenceOfRecord(spaceRecordKeys[position] as Buffer)
+  }
+
+  /** Throws CacheMiss instead of waiting for the disk, because the main thread may be waiting for this thread. */
+  #sequenceOfRecord(key: Buffer): number | undefined {
+    return this.#database.source({ idOf: () => systemSpace }).get(systemDatabase, key, false)?.sequence
   }
 
   /** Returns the position of its command. */

@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { serialize } from 'node:v8'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
+import { CacheMiss } from '../../../../lib/base/source.ts'
+import { StoredSource } from '../../../../lib/engine/write/workspace/stored-source.ts'
 import { type Access, accessOf, fullAccess } from '../../../../server/core/auth/access.ts'
 import { resolveAll } from '../../../../server/core/commands/base/resolved.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
@@ -140,6 +142,24 @@ describe('ThreadReads', () => {
     for (const line of ['SELECT 0', 'PEXPIRE a 1', 'HSET h f 1 g 2', 'HPEXPIRE h 1 FIELDS 1 g']) await ask(line)
     await expect.poll(() => ask('HLEN h')).toBe(':1')
     expect(read('GET a, HGETALL h')).toBe('$-1 *2 $1 f $1 1')
+  })
+
+  it.each([
+    ['GET a', '$-1'],
+    ['STRLEN a', ':0']
+  ])('leaves %s to the main thread while the record of its database is only on disk', async (line, reply) => {
+    const { read } = await attached()
+    const { get } = StoredSource.prototype
+    const fetch = vi.fn(async () => {})
+    const cold = vi.spyOn(StoredSource.prototype, 'get').mockImplementation(function (this: StoredSource, ...args) {
+      if (String(args[1]) === 'space:redis-db5') throw new CacheMiss(fetch)
+      return get.apply(this, args)
+    })
+    const whileCold = [read(line, { database: 5 }), read(line)]
+    cold.mockRestore()
+    expect(whileCold).toEqual([undefined, reply])
+    expect(fetch).toHaveBeenCalledOnce()
+    expect(read(line, { database: 5 })).toBe(reply)
   })
 
   it('reads the cached tables of an encrypted database', async () => {
