@@ -105,7 +105,7 @@ function ioThreadsOf({ server }: ServerConfig, log: Log): number {
   const wanted = server.ioThreads ?? ioThreadsFor(usableCores())
   const count = ioThreadsWithin(wanted)
   const neededMiB = (wanted * memoryBytesPerThreadMin) / 2 ** 20
-  if (count < wanted)
+  if (count < wanted && process.platform === 'linux')
     log.warn(
       `server.io_threads is lowered to ${count}, because ${wanted} threads need ${neededMiB} MiB of memory. Give the server more memory, or remove the setting.`
     )

@@ -80,7 +80,7 @@ const keys = {
   'server.threads': key(integer(1, 64), 4, 'threads that scan the disk'),
   'server.io_threads': optional(
     integer(1, 128),
-    'threads that [serve connections](deploy/sizing.md#cores), including the main thread; default: by the cores and the memory, from 1 to 8'
+    'threads that [serve connections](deploy/sizing.md#cores), including the main thread, and at most one for each 256 MiB of memory; default: by the cores and the memory, from 1 to 8'
   ),
   'server.keyspace_events': optional(eventClasses, 'keyspace notifications in the letters of Redis, such as `Ex`'),
   'server.insecure': key(

@@ -1,6 +1,6 @@
 // A server with I/O threads and many clients, as it is started from the command line or by a program.
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { machineLimits } from '../../../lib/base/memory.ts'
+import { availableMemoryBytes, machineLimits } from '../../../lib/base/memory.ts'
 import { serve } from '../../../server/start/index.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { scratch } from '../../support/directory.ts'
@@ -9,7 +9,17 @@ import { startServerProcess } from '../../support/varve.ts'
 
 const fieldOf = (info: string, name: string): number => Number(new RegExp(` ${name}:(\\S*)`).exec(info)?.[1])
 
-test.runIf(skipUnless(...needsReactor))(
+function assumeMemory(mebibytes: number): void {
+  const { memoryBytes } = machineLimits
+  machineLimits.memoryBytes = mebibytes * 2 ** 20
+  onTestFinished(() => {
+    machineLimits.memoryBytes = memoryBytes
+  })
+}
+
+const hasMemory = skipUnless('four I/O threads', availableMemoryBytes() >= 2 ** 30, 'needs 1 GiB of memory')
+
+test.runIf(skipUnless(...needsReactor) && hasMemory)(
   'threads serve many clients of both protocols, but not a single one',
   async () => {
     const flags = [
@@ -54,6 +64,7 @@ test.runIf(skipUnless(...needsReactor))(
 )
 
 test('a server in a program has one thread and 1 000 connections, unless it is told otherwise', async () => {
+  assumeMemory(1024)
   const settingsOf = async (config = {}) => {
     await using server = await serve({ temporary: true, port: 0, config })
     const ask = await connectTo({ port: server.port as number })
@@ -63,17 +74,16 @@ test('a server in a program has one thread and 1 000 connections, unless it is t
   expect(await settingsOf({ server: { io_threads: 3 }, limits: { connections: 5000 } })).toEqual([3, 5000])
 })
 
-test('a server with little memory has fewer threads than it is told, and says so', async () => {
-  const { memoryBytes } = machineLimits
-  machineLimits.memoryBytes = 256 * 2 ** 20
-  onTestFinished(() => {
-    machineLimits.memoryBytes = memoryBytes
-  })
-  const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
-  await using server = await serve({ temporary: true, port: 0, logger, config: { server: { io_threads: 4 } } })
-  const ask = await connectTo({ port: server.port as number })
-  expect(await ask('CONFIG GET io-threads')).toBe('*2 $10 io-threads $1 1')
-  expect(logger.warn.mock.calls.flat()).toContainEqual(
-    expect.stringContaining('server.io_threads is lowered to 1, because 4 threads need 1024 MiB of memory')
-  )
-})
+test.runIf(skipUnless(...needsReactor))(
+  'a server with little memory has fewer threads than it is told, and says so',
+  async () => {
+    assumeMemory(256)
+    const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+    await using server = await serve({ temporary: true, port: 0, logger, config: { server: { io_threads: 4 } } })
+    const ask = await connectTo({ port: server.port as number })
+    expect(await ask('CONFIG GET io-threads')).toBe('*2 $10 io-threads $1 1')
+    expect(logger.warn.mock.calls.flat()).toContainEqual(
+      expect.stringContaining('server.io_threads is lowered to 1, because 4 threads need 1024 MiB of memory')
+    )
+  }
+)
