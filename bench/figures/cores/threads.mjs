@@ -36,6 +36,17 @@ export function whyNoThrottle() {
   }
 }
 
+/**
+ * Moves the threads of a group to its parent, and removes it. A new thread begins in the group of the one that has
+ * started it, so one pass may not empty the group.
+ */
+function dissolve(group, parent) {
+  const members = () => readFileSync(join(group, 'tasks'), 'utf8').match(/\d+/g)
+  for (let ids = members(); ids !== null; ids = members())
+    for (const id of ids) unlessEnded(() => writeFileSync(join(parent, 'tasks'), id))
+  rmdirSync(group)
+}
+
 /** Gives each present and future thread `1 / share` of a core. Returns a function that ends that. */
 export function throttleThreads(pid, share) {
   const parent = ownGroup('cpu').path
@@ -53,9 +64,6 @@ export function throttleThreads(pid, share) {
   const timer = setInterval(look, lookMs)
   return () => {
     clearInterval(timer)
-    // A new thread begins in the group of the one that has started it.
-    for (const id of unlessEnded(() => threadsOf(pid)) ?? [])
-      unlessEnded(() => writeFileSync(join(parent, 'tasks'), id))
-    for (const group of groups.values()) rmdirSync(group)
+    for (const group of groups.values()) dissolve(group, parent)
   }
 }
