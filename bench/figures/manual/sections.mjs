@@ -18,6 +18,8 @@ import { container, npmPackage, program, throttle } from './rivals.mjs'
 const peerNames = Object.keys(engines)
 const enginesFile = join(import.meta.dirname, '../../support/engines.mjs')
 const rounds = sized(3, 1)
+/** A round that takes about a second for each figure can differ from the next by half. */
+const shortRounds = sized(7, 1)
 const dataSets = [
   { valueBytes: 100, entries: sized(500_000, 1000) },
   { valueBytes: 16_000, entries: sized(20_000, 1000) }
@@ -25,7 +27,7 @@ const dataSets = [
 
 /** Runs `compare`. A store that fails would make varve look better, so it fails the section. */
 function compare(bench, suite, options) {
-  const { results, failed } = bench(['compare', suite], { ...options, rounds })
+  const { results, failed } = bench(['compare', suite], { rounds, ...options })
   if (failed.length > 0) throw new Error(`These stores have failed: ${failed.join(', ')}.`)
   return results.map(({ name, varve, best, other }) => ({ name, varve, rival: best, other }))
 }
@@ -61,7 +63,7 @@ const start = {
   measure(bench) {
     const engine = `${join(import.meta.dirname, '../everyday/stores.mjs')}:lmdb,better-sqlite3`
     const entries = sized(20_000, 1000)
-    return { entries, rows: compare(bench, 'everyday', { engine, entries, only: 'process' }) }
+    return { entries, rows: compare(bench, 'everyday', { engine, entries, only: 'process', rounds: shortRounds }) }
   }
 }
 
@@ -69,7 +71,7 @@ const server = {
   needs: () => [program('redis-server'), program('redis-benchmark')],
   measure(bench) {
     const entries = sized(300_000, 5000)
-    const { varve, redis } = bench(['server'], { only: 'common', entries, rounds }).figures.common
+    const { varve, redis } = bench(['server'], { only: 'common', entries, rounds: shortRounds }).figures.common
     const { residentMB, ...rates } = varve
     const rows = Object.keys(rates).map((name) => ({ name, varve: rates[name], rival: 'Redis', other: redis[name] }))
     return { entries, rows, residentMB: { varve: residentMB, redis: redis.residentMB } }
