@@ -84,7 +84,8 @@ export class SharedWrites implements Decision<void> {
   readonly #sharing: Sharing
   readonly #epoch: number
   #writes: Write[] = []
-  readonly #beganMs = performance.now()
+  /** The time before this has been counted for writes that were answered. */
+  #countedMs = performance.now()
   #leavesWaiters = false
 
   /** `caller` stands for all connections. */
@@ -200,7 +201,9 @@ export class SharedWrites implements Decision<void> {
   #observe(writes: readonly Write[]): void {
     const caller = this.#caller
     const { observers, slowLog } = caller.server
-    const micros = 1_000 * (performance.now() - this.#beganMs)
+    const nowMs = performance.now()
+    const micros = (1_000 * (nowMs - this.#countedMs)) / writes.length
+    this.#countedMs = nowMs
     const requests = writes.map(({ request }) => request)
     const replies = writes.map(({ reply }) => reply as Reply)
     const isSlow = micros >= slowLog.notedMicrosMin

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
 import type { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { SharedWrites } from '../../../../server/core/threads/shared-writes.ts'
@@ -51,6 +52,26 @@ describe.runIf(skipUnless(...needsReactor))('shared writes', () => {
     expect(shared.counts).toEqual([4])
     expect(askThread(a, 'MGET n s', 'HLEN h')).toEqual(['*2 $1 1 $1 1', ':2'])
     expect(await admin('INFO commandstats')).toMatch(/cmdstat_incr:calls=2,\S*failed_calls=1/)
+  })
+
+  it('divide the time of their job among them', async () => {
+    const { store, admin, connect } = await threaded()
+    const clients = await Promise.all(Array.from({ length: 8 }, () => connect()))
+    const gate = Promise.withResolvers<void>()
+    const shared = sharedIn(store, gate.promise)
+    const beganMs = performance.now()
+    const replies = together(
+      admin,
+      clients.map((client) => [client, 'INCR n'] as const)
+    )
+    await expect.poll(() => shared.counts).toEqual([8])
+    await sleep(100)
+    gate.resolve()
+    await replies
+    const passedMicros = 1_000 * (performance.now() - beganMs)
+    const countedMicros = Number(/cmdstat_incr:calls=8,usec=(\d+)/.exec(await admin('INFO commandstats'))?.[1])
+    expect(countedMicros).toBeGreaterThan(50_000)
+    expect(countedMicros).toBeLessThanOrEqual(passedMicros)
   })
 
   it('hand back only the one whose reply is long', async () => {
