@@ -84,7 +84,8 @@ export class SharedWrites implements Decision<void> {
   readonly #sharing: Sharing
   readonly #epoch: number
   #writes: Write[] = []
-  /** The time before this has been counted for writes that were answered. */
+  /** Each write that is left has this share of the time until `#countedMs`. */
+  #microsEach = 0
   #countedMs = performance.now()
   #leavesWaiters = false
 
@@ -126,6 +127,7 @@ export class SharedWrites implements Decision<void> {
     }
     this.#writes = this.#writes.filter(({ reply }) => reply !== undefined)
     if (this.#leavesWaiters) await waits.served()
+    this.#countTime()
     const backpressure = activity.backpressure()
     if (backpressure !== undefined) {
       const { adding = [], others = [] } = Object.groupBy(this.#writes, ({ request }) =>
@@ -134,8 +136,15 @@ export class SharedWrites implements Decision<void> {
       this.#writes = adding
       this.#answer(others)
       await backpressure
+      this.#countTime()
     }
     this.#answer(this.#writes)
+  }
+
+  #countTime(): void {
+    const nowMs = performance.now()
+    this.#microsEach += (1_000 * (nowMs - this.#countedMs)) / Math.max(this.#writes.length, 1)
+    this.#countedMs = nowMs
   }
 
   /** Hands back the writes that have not run. */
@@ -201,9 +210,7 @@ export class SharedWrites implements Decision<void> {
   #observe(writes: readonly Write[]): void {
     const caller = this.#caller
     const { observers, slowLog } = caller.server
-    const nowMs = performance.now()
-    const micros = (1_000 * (nowMs - this.#countedMs)) / writes.length
-    this.#countedMs = nowMs
+    const micros = this.#microsEach
     const requests = writes.map(({ request }) => request)
     const replies = writes.map(({ reply }) => reply as Reply)
     const isSlow = micros >= slowLog.notedMicrosMin

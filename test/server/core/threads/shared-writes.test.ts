@@ -54,24 +54,26 @@ describe.runIf(skipUnless(...needsReactor))('shared writes', () => {
     expect(await admin('INFO commandstats')).toMatch(/cmdstat_incr:calls=2,\S*failed_calls=1/)
   })
 
-  it('divide the time of their job among them', async () => {
-    const { store, admin, connect } = await threaded()
-    const clients = await Promise.all(Array.from({ length: 8 }, () => connect()))
+  it.each([false, true])('divide the time of their job among them; with backpressure: %s', async (hasBackpressure) => {
+    const { server, store, admin, connect } = await threaded()
+    const lines = ['DEL n', ...Array.from({ length: 7 }, () => 'INCR n')]
+    const requests = await Promise.all(lines.map(async (line) => [await connect(), line] as const))
     const gate = Promise.withResolvers<void>()
     const shared = sharedIn(store, gate.promise)
     const beganMs = performance.now()
-    const replies = together(
-      admin,
-      clients.map((client) => [client, 'INCR n'] as const)
-    )
+    const replies = together(admin, requests)
     await expect.poll(() => shared.counts).toEqual([8])
     await sleep(100)
+    if (hasBackpressure) vi.spyOn(server.view.activity, 'backpressure').mockResolvedValueOnce(undefined)
     gate.resolve()
     await replies
     const passedMicros = 1_000 * (performance.now() - beganMs)
-    const countedMicros = Number(/cmdstat_incr:calls=8,usec=(\d+)/.exec(await admin('INFO commandstats'))?.[1])
-    expect(countedMicros).toBeGreaterThan(50_000)
-    expect(countedMicros).toBeLessThanOrEqual(passedMicros)
+    const info = await admin('INFO commandstats')
+    const microsOf = (name: string) => Number(new RegExp(`cmdstat_${name}:calls=\\d+,usec=(\\d+)`).exec(info)?.[1])
+    expect(microsOf('del')).toBeGreaterThan(10_000)
+    expect(microsOf('del')).toBeLessThanOrEqual(passedMicros / 8)
+    expect(microsOf('incr')).toBeGreaterThan(70_000)
+    expect(microsOf('incr') + microsOf('del')).toBeLessThanOrEqual(passedMicros)
   })
 
   it('hand back only the one whose reply is long', async () => {
