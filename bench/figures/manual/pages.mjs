@@ -114,7 +114,7 @@ function coresSummary({ cores }) {
   if (cores === undefined) return ''
   const gains = cores.results.filter(({ server }) => server === 'varve').map(({ gain }) => gain)
   const [least, most] = [Math.min(...gains), Math.max(...gains)].map((gain) => gain.toFixed(1))
-  return `In the model, ${cores.threads[1]} [I/O threads](docs/deploy/sizing.md#cores) give the server ${least} to ${most} times its rate with one.\n\n`
+  return `In the model, [${cores.threads[1]} threads](docs/deploy/sizing.md#cores) give a single server ${least} to ${most} times its rate with one, for clients of Redis. A cluster gains less.\n\n`
 }
 
 function writtenSummary({ steady_writes }) {
