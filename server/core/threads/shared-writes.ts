@@ -84,9 +84,7 @@ export class SharedWrites implements Decision<void> {
   readonly #sharing: Sharing
   readonly #epoch: number
   #writes: Write[] = []
-  /** Each write that is left has this share of the time until `#countedMs`. */
-  #microsEach = 0
-  #countedMs = performance.now()
+  readonly #beganMs = performance.now()
   #leavesWaiters = false
 
   /** `caller` stands for all connections. */
@@ -127,24 +125,19 @@ export class SharedWrites implements Decision<void> {
     }
     this.#writes = this.#writes.filter(({ reply }) => reply !== undefined)
     if (this.#leavesWaiters) await waits.served()
-    this.#countTime()
+    const ranMs = performance.now()
+    let microsEach = (1_000 * (ranMs - this.#beganMs)) / this.#writes.length
     const backpressure = activity.backpressure()
     if (backpressure !== undefined) {
       const { adding = [], others = [] } = Object.groupBy(this.#writes, ({ request }) =>
         mayAddData(request) ? 'adding' : 'others'
       )
       this.#writes = adding
-      this.#answer(others)
+      this.#answer(others, microsEach)
       await backpressure
-      this.#countTime()
+      microsEach += (1_000 * (performance.now() - ranMs)) / adding.length
     }
-    this.#answer(this.#writes)
-  }
-
-  #countTime(): void {
-    const nowMs = performance.now()
-    this.#microsEach += (1_000 * (nowMs - this.#countedMs)) / Math.max(this.#writes.length, 1)
-    this.#countedMs = nowMs
+    this.#answer(this.#writes, microsEach)
   }
 
   /** Hands back the writes that have not run. */
@@ -188,11 +181,11 @@ export class SharedWrites implements Decision<void> {
     for (const { isWithdrawn, sharer } of writes) if (!isWithdrawn) sharer.takeBack()
   }
 
-  #answer(writes: readonly Write[]): void {
+  #answer(writes: readonly Write[], microsEach: number): void {
     if (writes.length === 0) return
     const { version, server } = this.#caller
     const { statistics } = server
-    this.#observe(writes)
+    this.#observe(writes, microsEach)
     for (const { sharer, reply, bytes: received } of writes) {
       const replies = [reply as Reply]
       const isCut = cutAtUnsent(replies, stages.open)
@@ -207,10 +200,9 @@ export class SharedWrites implements Decision<void> {
   }
 
   /** Only an entry of the slow log names the client. */
-  #observe(writes: readonly Write[]): void {
+  #observe(writes: readonly Write[], micros: number): void {
     const caller = this.#caller
     const { observers, slowLog } = caller.server
-    const micros = this.#microsEach
     const requests = writes.map(({ request }) => request)
     const replies = writes.map(({ reply }) => reply as Reply)
     const isSlow = micros >= slowLog.notedMicrosMin
