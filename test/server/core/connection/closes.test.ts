@@ -541,8 +541,8 @@ test.each([
   const delay = vi.spyOn(server.view.activity.closedConnections, 'delay')
   let isAnswered = false
   const read = ask(line).then(() => (isAnswered = true))
+  await expect.poll(() => delay).toHaveBeenCalled()
   await turns(1_000)
-  expect(delay).toHaveBeenCalled()
   for (let i = 0; i < seconds; i++) {
     await turns(5)
     expect(isAnswered).toBe(false)
