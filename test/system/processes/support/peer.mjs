@@ -1,14 +1,7 @@
 // A process that runs the functions which peers.ts sends.
-import { readdirSync } from 'node:fs'
-import { open } from '../../../../dist/lib/index.js'
-
-const { path, options, account } = JSON.parse(process.argv[2])
+const { library, path, options, account } = JSON.parse(process.argv[2])
+const { open } = await import(library)
 if (account !== undefined) {
-  // The account may have no right to read the code.
-  for (const folder of ['database', 'backup', 'sharing/processes', 'sharing/rpc']) {
-    const url = new URL(`../../../../dist/lib/${folder}/`, import.meta.url)
-    for (const name of readdirSync(url)) if (name.endsWith('.js')) await import(new URL(name, url))
-  }
   process.umask(account.umask)
   process.setgroups(account.groups)
   process.setgid(account.uid)

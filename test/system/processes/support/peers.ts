@@ -1,8 +1,12 @@
 // Peer: another process that has a directory open with the option `shared`.
-import { type ChildProcess, fork } from 'node:child_process'
+import { type ChildProcess, execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
+import { cpSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import type { Database, OpenOptions } from '../../../../lib/index.ts'
 import { atEnd } from '../../../support/cleanup.ts'
+import { scratch } from '../../../support/directory.ts'
 
 /** No machine is slow enough to reach this limit. */
 export const patient = { shared: true, ownerTimeoutMs: 600_000 } as const
@@ -19,6 +23,23 @@ interface Answer {
   readonly error?: { readonly code?: string; readonly message: string }
 }
 
+const root = join(import.meta.dirname, '../../../..')
+
+/** Other accounts may have no right to read the clone, and the library loads its parts when it needs them. */
+function publicCopy(): string {
+  const copy = scratch()
+  for (const part of [
+    'package.json',
+    'dist/lib/index.js',
+    'dist/bundles',
+    'native/index.cjs',
+    'build/Release/varve.node'
+  ])
+    cpSync(join(root, part), join(copy, part), { recursive: true })
+  execFileSync('chmod', ['-R', 'a+rX', copy])
+  return copy
+}
+
 export class Peer {
   readonly child: ChildProcess
   readonly #exited: Promise<unknown>
@@ -26,7 +47,8 @@ export class Peer {
 
   /** `cleanUp` registers the end of the process. */
   static async open(path: string, options: OpenOptions = {}, account?: Account, cleanUp = atEnd): Promise<Peer> {
-    const peer = new Peer(JSON.stringify({ path, options: { ...patient, ...options }, account }))
+    const library = pathToFileURL(join(account === undefined ? root : publicCopy(), 'dist/lib/index.js'))
+    const peer = new Peer(JSON.stringify({ library, path, options: { ...patient, ...options }, account }))
     cleanUp(() => peer.kill())
     await peer.run(() => undefined)
     return peer
