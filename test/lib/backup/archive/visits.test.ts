@@ -110,8 +110,8 @@ test.each<[string, (world: ArchiveWorld, path: string) => Promise<string>]>([
   ],
   [
     'a run without the option',
-    async (_, path) => {
-      await using db = await open(path)
+    async (world, path) => {
+      await using db = await open(path, { clock: () => world.time.nowMs })
       await db.put('b', 'b')
       return path
     }
