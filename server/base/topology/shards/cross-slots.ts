@@ -2,7 +2,7 @@
 
 const examplesMax = 3
 
-/** docs/cluster/shards.md explains each of them. */
+/** `advice` in server/cli/shards/check.ts explains each of them. */
 export type Obstacle =
   'slots' | 'undeclared' | 'noCluster' | 'noEpoch' | 'sequence' | 'sentinel' | 'notAlone' | 'oneShard' | 'divided'
 
