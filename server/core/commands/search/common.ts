@@ -19,7 +19,7 @@ import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { smallNumberOf } from '../base/number.ts'
 import { refusalOfOption } from '../base/refused-options.ts'
 
-/** docs/server/search.md has the main ones. */
+/** docs/server/search.md and docs/internals/rare-limits.md have the same numbers. */
 export const searchLimits = {
   /** Of an index, a field, a path, a prefix or a stop word. */
   nameBytes: 1_024,
