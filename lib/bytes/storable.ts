@@ -4,6 +4,8 @@
 // converted, only the objects on the way to it are copied. Objects are recognised by their tags, because `instanceof`
 // fails for those of another realm, as under Jest.
 
+import { types } from 'node:util'
+
 type Fields = Record<string | number, unknown>
 type Step = string | number
 /** The objects on the way to a value, from `untrackedDepth` on. */
@@ -25,6 +27,8 @@ class Loss {
 /** The walk looks for cycles only from this depth on, which ordinary values do not reach. */
 const untrackedDepth = 32
 const shownStepsMax = 12
+/** A test may replace the global by a function that always returns the same date. */
+const { Date: RealDate } = globalThis
 
 /**
  * Returns what to give to `JSON.stringify` or msgpackr in place of the value. That is usually the value itself.
@@ -165,15 +169,15 @@ function checkName(name: string): void {
 const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1)
 
 /** Whether the encoder has a form of its own for a result of `substituteOf`. */
-const isEncodedWhole = (value: object): boolean => value instanceof Date || ArrayBuffer.isView(value)
+const isEncodedWhole = (value: object): boolean => types.isDate(value) || ArrayBuffer.isView(value)
 
 /** Returns a primitive, a date or bytes that the encoder keeps, or else an array or object that has to be walked. */
 function substituteOf(given: unknown, step: Step, isJson: boolean, depth: number): unknown {
   if (given === undefined) return given
   const { toJSON } = given as Fields
-  if (toJSON === Date.prototype.toJSON && given instanceof Date && !Number.isNaN(given.getTime())) return given
+  if (toJSON === RealDate.prototype.toJSON && given instanceof RealDate && !Number.isNaN(given.getTime())) return given
   // msgpackr has forms for dates and bytes. The `toJSON` of a Buffer loses nothing, and its result is long.
-  const isWhole = Buffer.isBuffer(given) || (tagOf(given) === 'Date' && hasToJsonOfDate(given as Date))
+  const isWhole = Buffer.isBuffer(given) || (types.isDate(given) && hasToJsonOfDate(given))
   const value =
     typeof toJSON !== 'function' || isWhole || (!isJson && typeof given === 'bigint')
       ? given
@@ -224,12 +228,13 @@ const cures = new Map([
 
 /** Converts or refuses the built-in objects whose content is not in their fields. Others stay as they are. */
 function objectOf(value: object, isJson: boolean): unknown {
-  const tag = tagOf(value)
-  if (tag === 'Date') {
-    const ms = (value as Date).getTime()
+  if (types.isDate(value)) {
+    const ms = value.getTime()
     if (isJson && Number.isNaN(ms)) throw new Loss('an invalid Date', 'Store a valid one, or null.')
-    return value instanceof Date && hasToJsonOfDate(value) ? value : new Date(ms)
+    // msgpackr recognises only the dates of this realm.
+    return (isJson || value instanceof Object) && hasToJsonOfDate(value) ? value : new RealDate(ms)
   }
+  const tag = tagOf(value)
   if (ArrayBuffer.isView(value) || tag.endsWith('ArrayBuffer')) return bytesOf(value as ArrayBuffer, tag, isJson)
   if (['Number', 'String', 'Boolean', 'BigInt'].includes(tag)) return primitiveOf(value.valueOf(), false, isJson)
   const { then, next } = value as Fields

@@ -1,6 +1,6 @@
 // What the encodings do not keep as it is, as docs/library/encodings.md lists it.
 import { runInNewContext } from 'node:vm'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import native from '#native'
 import { openMemory } from '../support/databases.ts'
 
@@ -35,6 +35,7 @@ const rows: [name: string, put: unknown, json: unknown, msgpack: unknown][] = [
   ['a larger bigint', 2n ** 64n, refused, refused],
   ['a Date', new Date(5), '1970-01-01T00:00:00.005Z', new Date(5)],
   ['a Date of another realm', foreign('{ at: new Date(5) }'), { at: '1970-01-01T00:00:00.005Z' }, { at: new Date(5) }],
+  ['an object that only has the tag of a Date', new (class { a = 1; [Symbol.toStringTag] = 'Date' })(), { a: 1 }, { a: 1 }],
   ['an invalid Date', [new Date(Number.NaN)], refused, [new Date(Number.NaN)]],
   ['a Date with its own toJSON', [new Day(5)], ['a day'], ['a day']],
   ['NaN and Infinity', [Number.NaN, 1 / 0], refused, [Number.NaN, 1 / 0]],
@@ -105,3 +106,20 @@ test('the other encodings refuse what they cannot keep, but for the class of byt
   await ordered.put([-0, Uint8Array.of(1)], '')
   expect(await ordered.keys().all()).toStrictEqual([[0, Buffer.of(1)]])
 })
+
+test.each(['json', 'msgpack'] as const)(
+  '%s keeps dates while a test has replaced the function Date',
+  async (valueEncoding) => {
+    await using db = await openMemory(native.memoryFileSystem())
+    const dates = [new Date(5), foreign('new Date(6)'), new Date(7)]
+    const space = db.space('dates', { valueEncoding })
+    await space.put('before', dates)
+    {
+      using _ = vi.spyOn(globalThis, 'Date').mockImplementation(function fixed() {
+        return dates[2] as string
+      })
+      space.putSync('during', dates)
+    }
+    expect(await space.get('during')).toEqual(await space.get('before'))
+  }
+)
