@@ -5,6 +5,7 @@ import native from '#native'
 import { noop } from '../base/empty.ts'
 import { invalid } from '../base/errors.ts'
 import { warnIfUnheard } from '../base/events.ts'
+import { isOptions } from '../base/known-options.ts'
 import type { EncodingsFor, KeyEncoding, KeyOf, OptionsFor, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import { ExpiryLogger } from '../changes/expiry-logger.ts'
 import { startArchiver } from '../components/archiving.ts'
@@ -21,7 +22,14 @@ import { aheadAdvice, aheadMsMax } from '../engine/log/time.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import { IndexStore } from '../indexes/local/store.ts'
 import { warnOfSlowCipher } from '../options/key-warnings.ts'
-import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
+import {
+  type Environment,
+  type OpenOptions,
+  optionNames,
+  realEnvironment,
+  type Settings,
+  settingsOf
+} from '../options/options.ts'
 import { flag } from '../options/values.ts'
 import { openSharingProcess } from '../sharing/processes/sharing-process.ts'
 import { type Opens, threadOpens } from '../sharing/processes/thread-opens.ts'
@@ -96,15 +104,20 @@ export function open<Key, Value>(
   path: string,
   ...options: OptionsFor<Omit<OpenOptions, 'keyEncoding' | 'valueEncoding'> & NotTemporary & EncodingsFor<Key, Value>>
 ): Promise<Database<Key, Value>>
-export async function open(
-  path: string | TemporaryOptions,
-  options?: OpenOptions
-): Promise<Database<unknown, unknown>> {
-  if (typeof path === 'object' && path?.temporary === true) return openTemporary(path, options)
+export async function open(path: string | TemporaryOptions, given?: OpenOptions): Promise<Database<unknown, unknown>> {
+  if (typeof path === 'object' && path?.temporary === true) return openTemporary(asOwnFields(path), given)
   checkPath('open', path)
+  const options = asOwnFields(given)
   if (Object.hasOwn(options ?? {}, 'temporary')) return open(path, withoutTemporary(options))
   warnOfSlowCipher(options)
   return afterCloses(path, options, openDirectory)
+}
+
+/** Later steps spread the options, which would drop those that are inherited, or are getters of a class. */
+function asOwnFields<Options>(options: Options): Options {
+  if (!isOptions(options) || Object.getPrototypeOf(options) === Object.prototype) return options
+  const known = optionNames.filter((name) => name in options).map((name) => [name, options[name]])
+  return { ...options, ...Object.fromEntries(known) }
 }
 
 async function openDirectory(path: string, options: OpenOptions | undefined): Promise<Database<unknown, unknown>> {

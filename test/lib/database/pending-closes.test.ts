@@ -88,8 +88,10 @@ test('the adapters need not await their close', async () => {
   expect([await db.get('level'), await db.space('keyv').count()]).toEqual(['4', 1])
 })
 
-test.each(['continues', 'is terminated'])('an open waits for the close of a thread that %s', async (end) => {
-  const program = `
+test.each(['continues', 'is terminated'])(
+  'an open waits for the close of a thread that %s, and keeps its inherited options',
+  async (end) => {
+    const program = `
     const { parentPort, workerData: { entry, path, gate } } = require('node:worker_threads')
     import(entry).then(async ({ open }) => {
       const db = await open(path)
@@ -98,16 +100,36 @@ test.each(['continues', 'is terminated'])('an open waits for the close of a thre
       parentPort.postMessage('')
       Atomics.wait(gate, 0, 0)
     })`
-  const [path, gate] = [scratch(), new Int32Array(new SharedArrayBuffer(4))]
-  const entry = new URL('../../../dist/lib/index.js', import.meta.url).href
-  const worker = new Worker(program, { eval: true, workerData: { entry, path, gate } })
-  onTestFinished(async () => void (await worker.terminate()))
-  await once(worker, 'message')
-  const opening = open(path)
-  expect(await isWaiting(opening)).toBe(true)
-  if (end === 'is terminated') await worker.terminate()
-  Atomics.store(gate, 0, 1)
-  Atomics.notify(gate, 0)
-  await using db = await opening
-  expect(await db.get('key')).toBe('value')
-})
+    const [path, gate] = [scratch(), new Int32Array(new SharedArrayBuffer(4))]
+    const entry = new URL('../../../dist/lib/index.js', import.meta.url).href
+    const worker = new Worker(program, { eval: true, workerData: { entry, path, gate } })
+    onTestFinished(async () => void (await worker.terminate()))
+    await once(worker, 'message')
+    const opening = open(path, Object.create({ valueEncoding: 'buffer' }) as OpenOptions<'utf8', 'buffer'>)
+    expect(await isWaiting(opening)).toBe(true)
+    if (end === 'is terminated') await worker.terminate()
+    Atomics.store(gate, 0, 1)
+    Atomics.notify(gate, 0)
+    await using db = await opening
+    expect(await db.get('key')).toEqual(Buffer.from('value'))
+  }
+)
+
+test.each([{ shared: true }, { temporary: false }, { temporary: true }])(
+  'an open with %j keeps the getters of a class too',
+  async (own) => {
+    class Config {
+      readonly #encoding = 'json'
+      get valueEncoding(): string {
+        return this.#encoding
+      }
+      get unrelated(): number {
+        return 1
+      }
+    }
+    const options = Object.assign(new Config(), own) as never
+    await using db = await (own.temporary === true ? open(options) : open(scratch(), options))
+    await db.put('key', 'value')
+    expect(await db.get('key', { valueEncoding: 'utf8' })).toBe('"value"')
+  }
+)
