@@ -52,8 +52,12 @@ function refusalOf(wanted: Parameter, options: unknown, next: unknown, last: unk
   return refusal(wanted, `would ignore ${kindOf(last ?? next)} after its options. Pass all options in one object`)
 }
 
-function isAbsent({ isFirst, takesIndex }: Parameter, options: unknown): boolean {
-  return options === undefined || (options === null && isFirst !== true) || (takesIndex === true && isCount(options))
+/** `ttl && { ttl }` gives a falsy value for no options. In place of a range, that would select all entries. */
+function isAbsent({ isFirst, takesIndex, deletesRange }: Parameter, options: unknown): boolean {
+  if (options === undefined || (takesIndex === true && isCount(options))) return true
+  if (isFirst === true) return false
+  // Behind a range, 0 may be meant as a limit, and '' as an end.
+  return deletesRange === true ? options === null || options === false : !options
 }
 
 const faultOf = ({ names, deletesRange }: Parameter, options: unknown): string | undefined =>

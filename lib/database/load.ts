@@ -123,8 +123,7 @@ export class EntryLoad {
 
   // An entry of `getEntry`, or a change of a feed, can serve as the expiry.
   #expiryOf(own: ExpiryOptions | undefined): number {
-    if (own !== undefined && own !== null && !('sequence' in fieldsOf(own)))
-      checkOptions('The expiry of an entry of load', own, expiryOptions)
+    if (own && !('sequence' in fieldsOf(own))) checkOptions('The expiry of an entry of load', own, expiryOptions)
     return own?.ttl === undefined && own?.expiresAt === undefined ? this.#expiresAtMs : expiresAtOf(own, this.#start)
   }
 

@@ -1,6 +1,6 @@
 // The options of a client, with all defaults and checks.
 import type { ConnectionOptions } from 'node:tls'
-import { checkArguments, timerMsMax } from '../../lib/internal/base.ts'
+import { faultIn, timerMsMax } from '../../lib/internal/base.ts'
 import { bareHost, socketPathFault } from '../base/net/addresses.ts'
 import { encodingNames } from './call-options.ts'
 import type { KeyEncoding, ValueEncoding } from './encoding.ts'
@@ -144,7 +144,8 @@ const known = new Set([
 export function settingsOf(options: ClientOptions<KeyEncoding, ValueEncoding>): Settings {
   if (typeof options !== 'object' || options === null) throw invalid('connect takes an object of options.')
   for (const name of Object.keys(options)) if (!known.has(name)) throw invalid(`There is no option ${name}.`)
-  checkArguments({ call: 'reconnect', names: ['firstMs', 'mostMs'], invalid }, options.reconnect)
+  const fault = faultIn(options.reconnect ?? {}, ['firstMs', 'mostMs'])
+  if (fault !== undefined) throw invalid(`reconnect ${fault}.`)
   const { keyEncoding = 'utf8', valueEncoding = 'utf8', host = '127.0.0.1', tls } = options
   if (typeof host !== 'string' || host === '' || host.includes('@')) throw invalid('host must be a name or an address.')
   checkEncodings(keyEncoding, valueEncoding)

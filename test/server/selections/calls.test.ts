@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { backups, destroy, open, pruneBackups, verify } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
-import { opened } from '../start/support.ts'
+import { opened, served } from '../start/support.ts'
 import { all, jobs, withGetters } from './forms.ts'
 import { type Loose, outcomeOf, siteOf } from './harness.ts'
 
@@ -33,6 +33,28 @@ describe.each(['database', 'client'] as const)('%s', (hostName) => {
     expect(await run('put', 'other', 1, { EX: undefined })).toEqual({ result: undefined })
     await run('del', 'job:1', { ifVersion: undefined })
     expect(await deleted()).toEqual(['job:1'])
+  })
+
+  test.each([false, 0, ''])('%j, the result of a condition && options, asks for nothing', async (none) => {
+    const { db, run, deleted } = await site()
+    const calls: [name: string, result: unknown, ...args: unknown[]][] = [
+      ['put', undefined, 'k', 1],
+      ['putIf', true, 'k', 2, { value: 1 }],
+      ['increment', 3, 'k', 1],
+      ['update', 4, 'k', (value: number) => value + 1],
+      ['decide', 5, ['k'], () => ({ result: 5 })],
+      ['get', 4, 'k'],
+      ['getMany', [4], ['k']],
+      ['batch', undefined, [{ type: 'put', key: 'other', value: 1 }]],
+      ['delIf', true, 'k', { value: 4 }],
+      ['del', undefined, 'other']
+    ]
+    for (const [name, result, ...args] of calls) expect(await run(name, ...args, none), name).toEqual({ result })
+    expect(await db.load([['loaded', 1, none as never]])).toBe(1)
+    // In place of a range, it would select all entries. Behind one, 0 and '' may be meant as a limit or an end.
+    for (const name of ['count', 'clear']) expect((await run(name, none)).refusal).toContain('takes an object')
+    await run('deleteRange', { prefix: 'job:' }, none)
+    expect(await deleted()).toEqual(none === false ? jobs : [])
   })
 
   test.each([
@@ -187,6 +209,11 @@ test('a space, a transaction and the functions on a directory refuse what they d
     false,
     'b'
   ])
+})
+
+test('the client refuses reconnect: false, which it would ignore', async () => {
+  const server = await served({ db: await opened() })
+  await expect(server.client({ reconnect: false as never })).rejects.toThrow('reconnect takes an object')
 })
 
 test('a refused read rejects, and does not throw', async () => {
