@@ -1,7 +1,8 @@
 // The 'msgpack' encoding, on top of the optional package msgpackr. The package is loaded when the encoding is first
 // used. Loading is synchronous, because `db.space` and single calls may be the first to name it.
 //
-// The output is plain MessagePack that every implementation can read: no records, and no extensions except timestamps.
+// The output is plain MessagePack that every implementation can read: no records, and no extensions except timestamps
+// and those that the program registers with `addExtension`.
 
 import { createRequire } from 'node:module'
 import { invalid, VarveError } from '../base/errors.ts'
@@ -28,8 +29,9 @@ export function loadMsgpack(require: (name: string) => unknown = createRequire(i
   // copyBuffers: bytes inside a value get their own memory. Otherwise they would be views of the slab that holds the
   // value.
   const packr = new Packr({ useRecords: false, copyBuffers: true, int64AsType: 'auto' })
+  const target = { hasExtension: extensionTest(packr) }
   return {
-    encode: (value) => packr.pack(storable(value, 'msgpack', invalid)),
+    encode: (value) => packr.pack(storable(value, target, invalid)),
     decode(bytes) {
       try {
         return packr.unpack(bytes)
@@ -38,6 +40,29 @@ export function loadMsgpack(require: (name: string) => unknown = createRequire(i
       }
     }
   }
+}
+
+/** msgpackr does not list its extensions, so the first instance of each class is packed to see its form. */
+function extensionTest(packr: Packr): (value: object) => boolean {
+  const byPrototype = new WeakMap<object, boolean>()
+  return (value) => {
+    const prototype: object | null = Object.getPrototypeOf(value)
+    if (prototype === null || prototype === Object.prototype) return false
+    try {
+      return byPrototype.getOrInsertComputed(prototype, () => isOwnExtension(packr.pack(value)))
+    } catch {
+      // The walk names the field that cannot be stored.
+      return false
+    }
+  }
+}
+
+/** The types of programs are 1 to 127. msgpackr uses 0 for `undefined`, and negative ones are reserved. */
+function isOwnExtension(packed: Buffer): boolean {
+  const marker = packed[0] as number
+  const isFixed = marker >= 0xd4 && marker <= 0xd8
+  const hasLength = marker >= 0xc7 && marker <= 0xc9
+  return (isFixed || hasLength) && packed.readInt8(isFixed ? 1 : 1 + 2 ** (marker - 0xc7)) > 0
 }
 
 const uint8Marker = 0xcc

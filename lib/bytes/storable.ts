@@ -10,6 +10,8 @@ type Fields = Record<string | number, unknown>
 type Step = string | number
 /** The objects on the way to a value, from `untrackedDepth` on. */
 type Ancestors = Set<object> | undefined
+/** 'json', or for 'msgpack' the test whether the program has told msgpackr how to store an object. */
+type Target = 'json' | { hasExtension(value: object): boolean }
 
 /** Is thrown inside the walk. Each level adds its step on the way out. */
 class Loss {
@@ -34,16 +36,17 @@ const { Date: RealDate } = globalThis
  * Returns what to give to `JSON.stringify` or msgpackr in place of the value. That is usually the value itself.
  * `refusal` makes the error.
  */
-export function storable(value: unknown, encoding: 'json' | 'msgpack', refusal: (message: string) => Error): unknown {
-  const isJson = encoding === 'json'
+export function storable(value: unknown, target: Target, refusal: (message: string) => Error): unknown {
+  const isJson = target === 'json'
   if (isJson && typeof value === 'object' && value !== null && isPlainJson(value, untrackedDepth)) return value
   try {
-    const result = isKeptPrimitive(value, isJson) ? value : walk(value, '', isJson, 0, undefined)
+    const result = isKeptPrimitive(value, isJson) ? value : walk(value, '', target, 0, undefined)
     if (result === undefined) throw new Loss('undefined', 'Store null, or delete the key.')
     return result
   } catch (error) {
     if (!(error instanceof Loss)) throw error
     const place = error.steps.length === 0 ? 'The value' : `The field ${pathOf(error.steps.reverse())} of the value`
+    const encoding = isJson ? 'json' : 'msgpack'
     throw refusal(`${place} is ${error.what}, which the encoding '${encoding}' cannot keep. ${error.cure}`)
   }
 }
@@ -89,17 +92,18 @@ function isKeptPrimitive(value: unknown, isJson: boolean): boolean {
 }
 
 /** `step` is the name or index of the value in its parent. REQUIRES: it is no primitive that is kept. */
-function walk(given: unknown, step: Step, isJson: boolean, depth: number, above: Ancestors): unknown {
+function walk(given: unknown, step: Step, target: Target, depth: number, above: Ancestors): unknown {
   let value = given as Fields
   if (!isPlain(value)) {
-    const other = substituteOf(given, step, isJson, depth)
+    if (target !== 'json' && typeof given === 'object' && target.hasExtension(value)) return given
+    const other = substituteOf(given, step, target === 'json', depth)
     if (typeof other !== 'object' || other === null || isEncodedWhole(other)) return other
     value = other as Fields
   }
   const ancestors = depth < untrackedDepth ? undefined : withAncestor(above, given as object)
   const result = Array.isArray(value)
-    ? walkItems(value, isJson, depth + 1, ancestors)
-    : walkFields(value, isJson, depth + 1, ancestors)
+    ? walkItems(value, target, depth + 1, ancestors)
+    : walkFields(value, target, depth + 1, ancestors)
   ancestors?.delete(given as object)
   return result
 }
@@ -115,14 +119,15 @@ function withAncestor(above: Ancestors, value: object): Set<object> {
   return (above ?? new Set<object>()).add(value)
 }
 
-function walkItems(items: unknown[], isJson: boolean, depth: number, above: Ancestors): unknown[] {
+function walkItems(items: unknown[], target: Target, depth: number, above: Ancestors): unknown[] {
+  const isJson = target === 'json'
   let result = items
   let at = 0
   try {
     for (; at < items.length; at++) {
       const item = items[at]
       if (isKeptPrimitive(item, isJson)) continue
-      const kept = walk(item, at, isJson, depth, above)
+      const kept = walk(item, at, target, depth, above)
       if (kept === undefined && !isJson) throw new Loss('undefined', 'Store null.')
       if (kept === item) continue
       if (result === items) result = Array.from(items)
@@ -134,7 +139,8 @@ function walkItems(items: unknown[], isJson: boolean, depth: number, above: Ance
   return result
 }
 
-function walkFields(fields: Fields, isJson: boolean, depth: number, above: Ancestors): Fields {
+function walkFields(fields: Fields, target: Target, depth: number, above: Ancestors): Fields {
+  const isJson = target === 'json'
   let result = fields
   for (const name in fields) {
     // biome-ignore lint/suspicious/noPrototypeBuiltins: V8 removes this form of the test from a for-in loop.
@@ -144,7 +150,7 @@ function walkFields(fields: Fields, isJson: boolean, depth: number, above: Ances
     if (isKeptPrimitive(field, isJson)) continue
     let kept: unknown
     try {
-      kept = walk(field, name, isJson, depth, above)
+      kept = walk(field, name, target, depth, above)
     } catch (error) {
       throw withStep(error, name)
     }

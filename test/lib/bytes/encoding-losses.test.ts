@@ -1,4 +1,5 @@
 // What the encodings do not keep as it is, as docs/library/encodings.md lists it.
+import { createRequire } from 'node:module'
 import { runInNewContext } from 'node:vm'
 import { expect, test, vi } from 'vitest'
 import native from '#native'
@@ -123,3 +124,32 @@ test.each(['json', 'msgpack'] as const)(
     expect(await space.get('during')).toEqual(await space.get('before'))
   }
 )
+
+test("'msgpack' leaves a class with an extension of msgpackr to that extension", async () => {
+  class Money {
+    constructor(readonly cents: bigint) {}
+    toJSON(): string {
+      return `${this.cents} cents`
+    }
+  }
+  class Tags extends Set {}
+  const { addExtension } = createRequire(import.meta.url)('msgpackr')
+  addExtension({
+    Class: Money,
+    type: 11,
+    write: ({ cents }: Money) => `${cents}`,
+    read: (text: string) => new Money(BigInt(text))
+  })
+  addExtension({
+    Class: Tags,
+    type: 12,
+    pack: (tags: Tags) => Buffer.from([...tags].join()),
+    unpack: (bytes: Buffer) => new Tags(`${bytes}`.split(','))
+  })
+  await using db = await openMemory(native.memoryFileSystem())
+  const space = db.space('orders', { valueEncoding: 'msgpack' })
+  const order = { prices: [new Money(5n), new Money(6n)], tags: new Tags(['a', 'b']) }
+  await space.put('order', { ...order, note: undefined })
+  expect(await space.get('order')).toStrictEqual(order)
+  await expect(space.put('other', new Set([1]))).rejects.toThrow('is a Set')
+})
