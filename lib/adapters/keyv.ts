@@ -34,6 +34,8 @@ export class KeyvVarve extends EventEmitter {
   #keyvs = 0
   /** The error listener of a Keyv that is taking the adapter, and has not yet set or read its namespace. */
   #arriving: Listener | undefined
+  /** Whether a Keyv 6 is taking the adapter. It reads `capabilities` before it adds its listener. */
+  #isKeyv6Arriving = false
   /** Whether a Keyv has set the namespace. Otherwise the program has, for all that use the adapter. */
   #isNamespaceOfKeyv = false
 
@@ -62,7 +64,9 @@ export class KeyvVarve extends EventEmitter {
 
   // A Keyv 6 without a namespace reads that of the adapter instead of setting it.
   get namespace(): string | undefined {
-    if (this.#arriving !== undefined) this.#admit(this.#isNamespaceOfKeyv ? undefined : this.#namespace)
+    if (this.#isKeyv6Arriving && this.#arriving !== undefined) {
+      this.#admit(this.#isNamespaceOfKeyv ? undefined : this.#namespace)
+    }
     return this.#namespace
   }
 
@@ -77,6 +81,7 @@ export class KeyvVarve extends EventEmitter {
     const arriving = this.#arriving
     const keyvs = this.#keyvs + (arriving === undefined ? 0 : 1)
     this.#arriving = undefined
+    this.#isKeyv6Arriving = false
     if (keyvs > 1 && namespace !== this.#namespace) {
       if (arriving !== undefined) this.off('error', arriving)
       throw new VarveError(
@@ -95,6 +100,7 @@ export class KeyvVarve extends EventEmitter {
    */
   get capabilities(): { readonly expires: true } {
     this.#isKeyv6 = true
+    this.#isKeyv6Arriving = true
     return { expires: true }
   }
 

@@ -1,4 +1,5 @@
 // Several users of one adapter or one directory.
+import { EventEmitter } from 'node:events'
 import { createRequire } from 'node:module'
 import { createCache } from 'cache-manager'
 import { Keyv as Keyv6 } from 'keyv'
@@ -50,6 +51,14 @@ describe.each([
     const second = keyvOf(store, 'b')
     expect(() => Object.assign(second, { namespace: 'c' })).toThrow('another namespace')
     expect(store.namespace).toBe('b')
+  })
+
+  test.each(['a', undefined])('a program that passes errors on can read the namespace %s', (namespace) => {
+    const store = new KeyvVarve('unused')
+    const keyv = keyvOf(store, namespace)
+    const events = new EventEmitter()
+    store.on('error', (error) => events.emit('error', error))
+    expect([store.namespace, store.listenerCount('error')]).toEqual([keyv.namespace, 2])
   })
 
   test('clear removes the namespace that it was called for', async () => {
