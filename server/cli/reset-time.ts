@@ -7,7 +7,7 @@ import { examples, print, printJson, say } from '../tooling/terminal/output.ts'
 
 export const resetTimeCommand = (): Command =>
   new Command('reset-time')
-    .description('set the time of a data directory back to the clock, after a wrong date has stopped expiry')
+    .description('set the time of a data directory back to the clock, after a wrong date has moved it ahead')
     .argument('<dir>', 'data directory that no process has open')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText('after', examples('varve reset-time ./data'))
