@@ -1,7 +1,7 @@
 // Installs packages that only some scripts need, and that are too large for `npm ci`: compilers, bundlers, package
 // managers, and Node.js for Windows. Each is installed once: from npm below .setup/tools/, or from conda-forge in .cache/.
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { CondaEnvironment } from './conda.mjs'
 import { ensureScratch, output } from './project.mjs'
 
@@ -41,10 +41,14 @@ export function fetchTools(name, packages, options = []) {
   return folder
 }
 
-/** Installs Node.js for Windows from conda-forge if necessary, and returns the path of its program. */
+/** The path of Node.js for Windows. It comes from conda-forge, unless NODE_WINDOWS names it. */
 export function fetchWindowsNode() {
+  if (process.env.NODE_WINDOWS) return resolve(process.env.NODE_WINDOWS)
   const environment = new CondaEnvironment('node-windows', ['nodejs=26'], ['--platform', 'win-64'])
-  if (!environment.install()) throw new Unreachable('micromamba is missing, or could not install Node.js for Windows')
+  if (!environment.install())
+    throw new Unreachable(
+      'micromamba is missing, or could not install Node.js for Windows. Set NODE_WINDOWS to a node.exe.'
+    )
   return join(environment.directory, 'node.exe')
 }
 
