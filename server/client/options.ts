@@ -107,6 +107,8 @@ export interface Settings {
    * line sets it, which has one unanswered call for each slot, so that no call can overtake a refused one.
    */
   readonly refusalsMs?: number
+  /** For the shards that a Unix socket leads to. Only the command line sets it. */
+  readonly shardTls?: Target['tls']
   /** Set for the connections to one shard. */
   readonly shard?: ShardPlace
   /** Is called when a server says that it belongs to a shard. */

@@ -169,10 +169,11 @@ export class Directory {
     return leaderFirst(shard).map(({ host, port, tls }) => ({ host, port, tls: this.#tlsFor(tls) }))
   }
 
-  /** Only a client of a Unix socket has not chosen whether to use TLS. */
+  /** Only a client of a Unix socket may not have chosen whether to use TLS. */
   #tlsFor(isOffered: boolean): Target['tls'] {
-    const [given] = this.#settings.targets
-    return given?.socket !== undefined && isOffered ? {} : given?.tls
+    const { targets, shardTls } = this.#settings
+    const [given] = targets
+    return given?.socket === undefined ? given?.tls : (shardTls ?? (isOffered ? {} : undefined))
   }
 
   #candidates(): Target[] {

@@ -35,6 +35,7 @@ export function routingSettings(server: Target, refusalsMs: number): Settings {
   return {
     ...settingsOf({ poolSize: 1, exactlyOnce: false, ...times, windowBytes: noLimit, queueBytesMax: noLimit }),
     targets: [{ host, port, socket, tls: socket === undefined ? tls : undefined }],
+    shardTls: tls,
     user,
     password,
     database,

@@ -41,6 +41,13 @@ test.runIf(skipUnless(...needsEtcd))('users of a socket reach other members only
   })
   await Promise.all(runs)
 
+  const withCa = ['--socket', socket, '--user', 'default', '--ca', ca.cert]
+  const routed = ['set b 1', 'get b', 'del f', 'scan'].map(async (line) => {
+    const { code, stderr } = await varve([...line.split(' '), ...withCa], { env: { VARVE_PASSWORD: password } })
+    expect.soft(code, `${line} with --ca: ${stderr}`).toBe(0)
+  })
+  await Promise.all(routed)
+
   const dial = (target: Target) => {
     expect.soft(target.socket ?? target.tls).toBeDefined()
     return realEnvironment.dial({ ...target, tls: target.tls && { ca: readFileSync(ca.cert) } })
