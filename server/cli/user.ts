@@ -75,34 +75,52 @@ function rulesOf(flags: AddFlags, before: readonly string[]): string[] {
   ]
 }
 
-/** Resolves with the state of the user before the change; undefined if it is new. */
-async function store(wire: Wire, name: string, password: string, flags: AddFlags): Promise<'on' | 'off' | undefined> {
+interface StoredUser {
+  readonly state: 'on' | 'off'
+  /** The rules for keys and channels. */
+  readonly grants: readonly string[]
+  readonly commands: readonly string[]
+}
+
+async function userAt(wire: Wire, name: string): Promise<StoredUser | undefined> {
   const reply = await wire.call('ACL', 'GETUSER', name)
-  const user = reply === null ? undefined : mapIn(reply)
-  const states = itemsIn(user?.get('flags') ?? []).map(textIn)
+  if (reply === null) return undefined
+  const user = mapIn(reply)
+  const states = itemsIn(user.get('flags') ?? []).map(textIn)
   // A server without users describes its guests as a user without a password.
-  const isNew = user === undefined || states.includes('nopass')
-  const rules = isNew
-    ? ['reset', 'on', ...rulesOf(withDefaults(flags), [])]
-    : ['resetpass', ...rulesOf(flags, textIn(user.get('commands'))?.split(' ') ?? [])]
-  await wire.call('ACL', 'SETUSER', name, ...rules, `>${password}`)
-  return isNew ? undefined : states.includes('on') ? 'on' : 'off'
+  if (states.includes('nopass')) return undefined
+  const rulesIn = (field: string): string[] => textIn(user.get(field))?.match(/[^ ]+/g) ?? []
+  const grants = [...rulesIn('keys'), ...rulesIn('channels')]
+  return { state: states.includes('on') ? 'on' : 'off', grants, commands: rulesIn('commands') }
+}
+
+/** All rules but the password. A shard that lacks the user takes that of another one, because the defaults may allow more. */
+function changeOf(flags: AddFlags, own: StoredUser | undefined, other: StoredUser | undefined): string[] {
+  if (own !== undefined) return ['resetpass', ...rulesOf(flags, own.commands)]
+  if (other === undefined) return ['reset', 'on', ...rulesOf(withDefaults(flags), [])]
+  return ['reset', other.state, ...other.grants, ...other.commands, ...rulesOf(flags, other.commands)]
 }
 
 async function add(name: string, flags: AddFlags): Promise<void> {
   if (/\s/.test(name)) throw exit(exitCodes.usage, 'The name of a user must not contain spaces.')
   const password = await newPassword(name)
-  let before: 'on' | 'off' | undefined
-  const { fields } = await changeEverywhere(flags, async (wire) => {
-    const state = await store(wire, name, password, flags)
-    before ??= state
-  })
+  let before: StoredUser | undefined
+  const find = async (wire: Wire): Promise<StoredUser | undefined> => {
+    const own = await userAt(wire, name)
+    before ??= own
+    return own
+  }
+  const { fields } = await changeEverywhere(
+    flags,
+    async (wire) => wire.call('ACL', 'SETUSER', name, ...changeOf(flags, await find(wire), before), `>${password}`),
+    find
+  )
   const { role } = before === undefined ? withDefaults(flags) : flags
   if (flags.json) return printJson({ ok: true, user: name, role, ...fields })
   if (role !== undefined)
     print(role === 'none' ? `${name} is stored without a role` : `${name} may ${role} from now on`)
   if (before !== undefined) print(`${name} has a new password, and keeps the permissions that no flag has named`)
-  if (before === 'off') print(`${name} is turned off. To let it log in, send: ACL SETUSER ${name} on`)
+  if (before?.state === 'off') print(`${name} is turned off. To let it log in, send: ACL SETUSER ${name} on`)
 }
 
 const addSubcommand = (): Command =>

@@ -17,12 +17,14 @@ interface Outcome<Result> {
 
 async function atEachShard<Result>(
   flags: ClientFlags,
-  work: (wire: Wire) => Promise<Result>
+  work: (wire: Wire) => Promise<Result>,
+  survey?: (wire: Wire) => Promise<unknown>
 ): Promise<Outcome<Result>[]> {
   const target = await targetOf(flags)
   return withTarget<Outcome<Result>[]>(target, async (wire) => {
     const map = (await mapAt(wire))?.map
     if (map === undefined) return [{ result: await changeAtAnyMember(wire, target, work) }]
+    if (survey !== undefined) await inEachShard(target, map, survey)
     return (await inEachShard(target, map, work)).map(([{ name }, outcome]) => {
       if (outcome.status === 'fulfilled') return { name, result: outcome.value }
       if (!isExit(outcome.reason)) throw outcome.reason
@@ -33,13 +35,15 @@ async function atEachShard<Result>(
 
 /**
  * Makes a change at the server, or in each shard of its cluster, and reports the shards. `change` returns false if it has
- * found nothing to do. `fields` belong into the output of `--json`.
+ * found nothing to do. `fields` belong into the output of `--json`. With shards, `survey` runs before the first change in
+ * each one that can be reached.
  */
 export async function changeEverywhere(
   flags: ClientFlags,
-  change: (wire: Wire) => Promise<unknown>
+  change: (wire: Wire) => Promise<unknown>,
+  survey?: (wire: Wire) => Promise<unknown>
 ): Promise<{ isChanged: boolean; fields: object }> {
-  const outcomes = await atEachShard(flags, async (wire) => (await change(wire)) !== false)
+  const outcomes = await atEachShard(flags, async (wire) => (await change(wire)) !== false, survey)
   const shards = outcomes.flatMap(({ name, result, error }) =>
     name === undefined ? [] : { name, ok: error === undefined, changed: result, error: error?.message }
   )

@@ -72,6 +72,18 @@ test('users and functions reach all shards, also after a partial failure', async
   expect(await run('function delete lib')).toBe('a: done\nb: done\nlib is removed\n')
 })
 
+test('a new password gives a shard that lacks the user the permissions of the others', async () => {
+  const site = await ServedShards.start({ a: 1, b: 1 })
+  await at(site.member('a'))('user add root --role admin', 'secret\n')
+  const run = at(site.member('b'), '--user', 'root')
+  const users = { ann: 'on ~app:* %R~x &news:* +@read +@write -del', bob: 'off -@all +get', eve: 'on ~e:* +@read' }
+  for (const [name, rules] of Object.entries(users)) await run('shell', `ACL SETUSER ${name} >old ${rules}\n`)
+  const before = await run('user list')
+  expect(before.match(/only in b/g)).toHaveLength(3)
+  for (const name of Object.keys(users)) await run(`user add ${name}`, 'new\n')
+  expect(await run('user list')).toBe(before.replaceAll('  (only in b)', ''))
+})
+
 test('imported users reach all shards, also after a partial failure', async () => {
   const site = await ServedShards.start({ a: 1, b: 1 })
   await at(site.member('a'))('user add root --role admin', 'secret\n')
