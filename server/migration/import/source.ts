@@ -103,7 +103,7 @@ function headOf(file: string): Buffer {
 }
 
 function refuseBinary(file: string, head: Buffer): void {
-  if (head.latin1Slice(0, 4) === 'PK\x03\x04') {
+  if (head.toString('latin1', 0, 4) === 'PK\x03\x04') {
     throw exit(exitCodes.usage, `${file} is a workbook or a ZIP archive. Save the sheet as CSV, or unpack the archive.`)
   }
   if (head[0] === 0x1f && head[1] === 0x8b) {

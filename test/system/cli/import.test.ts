@@ -131,6 +131,11 @@ describe('the command', () => {
     expect((await load(compressed)).stderr).toContain(`zcat ${compressed} | varve import -`)
   })
 
+  test('a file may be shorter than the signature of an archive', async () => {
+    expect(await load(fileOf('none.json', '[]\n'))).toMatchObject({ code: 0 })
+    expect((await load(fileOf('none.csv', '\ufeff'))).stderr).toContain('the header "key,value" is missing')
+  })
+
   test('the loss of the server ends the import', async () => {
     const own = await startServerProcess(['--port', '0', '--data-dir', join(directory.path, 'gone')])
     const args = [program, 'import', '-', '--format', 'jsonl', '--port', String(own.port)]
