@@ -7,6 +7,8 @@ x-secure: &secure
   secrets: [varve-password, varve-ca, varve-cert, varve-key]
   environment:
     VARVE_SERVER_INSECURE: "false"
+    # The file replaces a password of the shell or of .env. A node refuses to have both.
+    VARVE_AUTH_PASSWORD: ""
     VARVE_AUTH_PASSWORD_FILE: /run/secrets/varve-password
     VARVE_TLS_CA: /run/secrets/varve-ca
     VARVE_TLS_CERT: /run/secrets/varve-cert

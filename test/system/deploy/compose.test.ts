@@ -35,6 +35,21 @@ test('each node gets the secrets only if they are set, because it refuses an emp
     })
 })
 
+test.for([
+  ['compose.secure.yml', 3],
+  ['compose.shards.secure.yml', 10]
+] as const)('in %s, the file of the password replaces a password of the shell', ([file, count]) => {
+  const services = Object.values<{ environment?: Record<string, string> }>(
+    parse(readFileSync(join(root, file), 'utf8')).services
+  )
+  const replaced = services.flatMap(({ environment = {} }) =>
+    Object.keys(environment)
+      .filter((name) => name.endsWith('_PASSWORD_FILE'))
+      .map((name) => environment[name.replace(/_FILE$/, '')])
+  )
+  expect(replaced).toEqual(Array(count).fill(''))
+})
+
 test('each node publishes its console to this machine, at the address of its banner', () => {
   const read = (file: string) => parse(readFileSync(join(root, file), 'utf8'), { merge: true })
   const { port } = read('deploy/docker/config.yaml').http
