@@ -51,6 +51,8 @@ export const damagedMax = 16
 /** The size of a page of a listing. */
 export const pageObjects = 1000
 
+/** The name of a log object within its folder. */
+export const logNamePattern: RegExp = /^\d{12}$/
 export const logObjectName = (number: number): string => `log/${digitsOf(number)}`
 export const bytesOfObjects = (listed: readonly ListedObject[]): number =>
   listed.reduce((sum, { bytes }) => sum + bytes, 0)
@@ -119,7 +121,7 @@ export class Chain {
     if (first > last) return
     const options = { after: digitsOf(Math.max(0, first - 1)), signal: this.signal }
     for await (const { name, tag: _, ...rest } of this.bucket.list('log', options)) {
-      if (!/^\d{12}$/.test(name)) continue
+      if (!logNamePattern.test(name)) continue
       if (Number(name) <= last) yield { number: Number(name), ...rest }
       if (Number(name) >= last) return
     }

@@ -5,6 +5,8 @@ import { VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
 import type { ArchiveOptions } from '../../../options/archive.ts'
 import { type Bucket, openBucket } from '../../buckets/bucket.ts'
+import { cataloguePattern } from '../../copies/repository/files.ts'
+import { logNamePattern } from '../log/chain.ts'
 
 const answerMsMax = 3_000
 
@@ -27,8 +29,12 @@ export async function checkUnused(archive: ArchiveOptions, directory: string): P
   )
 }
 
-// The bases come first, because S3 would have to pass the delete markers of all pruned log objects.
+// The bases come first, because S3 would have to pass the delete markers of all pruned log objects. Other names
+// may belong to another program that uses the same prefix.
 async function hasObjects(bucket: Bucket): Promise<boolean> {
-  for (const folder of ['backups', 'log']) for await (const _ of bucket.list(folder, { attempts: 1 })) return true
+  const options = { attempts: 1 }
+  for await (const { name } of bucket.list('backups', options))
+    if (cataloguePattern.test(`backups/${name}`)) return true
+  for await (const { name } of bucket.list('log', options)) if (logNamePattern.test(name)) return true
   return false
 }

@@ -1,5 +1,6 @@
 // Which database may begin to write to an archive that another one has used.
-import { readdirSync } from 'node:fs'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { archiveSpans, type Database, open, restore, type TakeoverOption } from '../../../../lib/index.ts'
@@ -124,6 +125,16 @@ describe('a new database', () => {
 
   test('is refused beside an archive in a directory', async () => {
     const archive = { url: pathToFileURL(scratch()).href }
+    await using db = await open(scratch(), { archive })
+    await db.flushArchive()
+    await expect(open(scratch(), { archive })).rejects.toMatchObject(refusal)
+  })
+
+  test.each(['backups', 'log'])('is created beside the files of another program in %s', async (folder) => {
+    const root = scratch()
+    mkdirSync(join(root, folder), { recursive: true })
+    for (const name of ['.DS_Store', '2027-01-31.gz']) writeFileSync(join(root, folder, name), 'text')
+    const archive = { url: pathToFileURL(root).href }
     await using db = await open(scratch(), { archive })
     await db.flushArchive()
     await expect(open(scratch(), { archive })).rejects.toMatchObject(refusal)
