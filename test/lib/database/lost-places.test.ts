@@ -49,6 +49,16 @@ test('.next may be a link, and a link may lead out of it', async () => {
     await (await open(path)).close()
 })
 
+test('a database may be created in .next/cache, which is meant for caches', async () => {
+  const [{ root, output }, other] = [project(), scratch()]
+  symlinkSync(scratch(), join(other, '.next'), 'junction')
+  for (const base of [root, output, other]) {
+    await (await open(join(base, '.next', 'cache', 'data'))).close()
+    for (const path of [join(base, '.next', 'caches'), `${base}/.next/cache/../data`])
+      await expect(open(path)).rejects.toThrow(inNext)
+  }
+})
+
 test('a database inside .next opens, and its copies have to go elsewhere', async () => {
   const { root, output } = project()
   const [path, copy, backups] = [join(output, 'data'), join(output, 'copy'), join(root, 'backups')]
