@@ -8,7 +8,7 @@ bool Wal::CanResume(FileSystem* fs) const {
   const std::string& path = segments_.rbegin()->second->path();
   FileStat stat;
   std::unique_ptr<File> file;
-  // An append would also change a copy of the directory that consists of hard links.
+  // An append would also change a copy of the directory that consists of links, or its original.
   return fs->Stat(path, &stat).ok() && stat.links == 1 &&
          fs->Open(path, OpenMode::kReadWrite, &file).ok();
 }

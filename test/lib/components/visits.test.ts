@@ -1,5 +1,5 @@
 // A closed directory is resumed: a visit that only reads changes nothing, and one that writes continues the files.
-import { cpSync, linkSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, linkSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { constants } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -10,6 +10,7 @@ import { Database } from '../../../lib/database/database.ts'
 import { readableEdits } from '../../../lib/engine/tree/manifest.ts'
 import { type OpenOptions, open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
+import { isWindows, skipUnless } from '../../support/skip.ts'
 import { imageOf, keyA } from '../support/encryption.ts'
 import { filesOf, Machine, useMachineTime } from '../support/machine.ts'
 
@@ -45,6 +46,23 @@ describe('on a real disk', () => {
     }
     expect(imageOf(copy)).toEqual(before)
   })
+
+  test.runIf(skipUnless('links to files', !isWindows, 'Windows needs a privilege for them'))(
+    'the writes to a copy of symbolic links do not change its original',
+    async () => {
+      const [path, copy] = [await closed(), join(scratch(), 'copy')]
+      mkdirSync(copy, { recursive: true })
+      for (const name of readdirSync(path).filter((one) => one !== 'LOCK'))
+        symlinkSync(join(path, name), join(copy, name))
+      const before = imageOf(path)
+      {
+        await using db = await open(copy)
+        await db.put('b', '2')
+        expect(await db.getMany(['a', 'b'])).toEqual(['1', '2'])
+      }
+      expect(imageOf(path)).toEqual(before)
+    }
+  )
 
   test.each([{}, { encryptionKey: keyA }])('a copy and its original refuse the tokens of each other', async (key) => {
     const options = { historyBytes: 1 << 20, ...key }
