@@ -51,7 +51,12 @@ const withVarve = async (directory, threads, work, env = {}) =>
 function withTls(directory, threads, work) {
   const fileOf = (name) => join(directory, 'certs', `${name}.pem`)
   makeCertificates(join(directory, 'certs'), ['127.0.0.1'])
-  const env = { VARVE_TLS_CERT: fileOf('cert'), VARVE_TLS_KEY: fileOf('key') }
+  // With the default limit of connections, a machine with few descriptors would have no I/O threads.
+  const env = {
+    VARVE_TLS_CERT: fileOf('cert'),
+    VARVE_TLS_KEY: fileOf('key'),
+    VARVE_LIMITS_CONNECTIONS: `${2 * clients}`
+  }
   const ca = readFileSync(fileOf('ca'))
   return withVarve(join(directory, 'data'), threads, (server) => work({ ...server, ca }), env)
 }

@@ -6,6 +6,7 @@ import {
   connectionsFor,
   ioThreadsFor,
   ioThreadsWithin,
+  lentTlsConnectionsMax,
   memoryBytesPerThreadMin,
   usableCores
 } from '../base/config/machine.ts'
@@ -58,9 +59,8 @@ export async function listen(
 ): Promise<Server> {
   const { Server } = await import('./server.ts')
   const { host, port, hasTcp, socket, insecure } = config.server
-  const ioThreads = ioThreadsOf(config, log)
-  const lendsTls = ioThreads > 1 && parts.tls !== undefined
-  const connectionsMax = config.limits.connectionsMax ?? connectionsFor({ ...config, lendsTls })
+  const connectionsMax = config.limits.connectionsMax ?? connectionsFor(config)
+  const ioThreads = ioThreadsOf(config, hasTcp && parts.tls !== undefined ? connectionsMax : undefined, log)
   const given = Object.entries(config.limits).filter(([, value]) => value !== undefined)
   try {
     const server = await Server.listen({
@@ -101,8 +101,16 @@ export async function listen(
   }
 }
 
-function ioThreadsOf({ server }: ServerConfig, log: Log): number {
+/** `tlsConnections` is undefined without TLS. Threads only add speed, so they never take the descriptors of clients. */
+function ioThreadsOf(config: ServerConfig, tlsConnections: number | undefined, log: Log): number {
+  const { server } = config
   const wanted = server.ioThreads ?? ioThreadsFor(usableCores())
+  if (wanted > 1 && tlsConnections !== undefined && tlsConnections > lentTlsConnectionsMax(config)) {
+    log[server.ioThreads === undefined ? 'info' : 'warn'](
+      `server.io_threads is lowered to 1, because with threads, each of ${tlsConnections} TLS connections needs a further file descriptor. Raise ulimit -n, or lower limits.connections.`
+    )
+    return 1
+  }
   const count = ioThreadsWithin(wanted)
   const neededMiB = (wanted * memoryBytesPerThreadMin) / 2 ** 20
   if (count < wanted && process.platform === 'linux')

@@ -73,8 +73,6 @@ interface Resources {
 interface Sharing {
   readonly storage?: { readonly openFilesMax?: number | undefined }
   readonly http?: { readonly rest?: boolean | undefined }
-  /** There are I/O threads and TLS, so each connection has two descriptors. */
-  readonly lendsTls?: boolean
 }
 
 const resources = (): Resources => ({
@@ -83,17 +81,24 @@ const resources = (): Resources => ({
   heapBytes: heapBytesMax()
 })
 
+/** The descriptors that are left for connections. The pool of tables takes half of all, unless it is told otherwise. */
+const descriptorsLeft = ({ storage }: Sharing, descriptors: number): number =>
+  (storage?.openFilesMax === undefined ? descriptors / 2 : descriptors - storage.openFilesMax) - otherDescriptors
+
+/** Redis over HTTP may keep as many idle sockets open as there are connections, and its requests take more heap. */
+const weightOf = ({ http }: Sharing): number => (http?.rest === true ? 2 : 1)
+
 /** The default of `limits.connections`. */
-export function connectionsFor({ storage, http, lendsTls }: Sharing, machine = resources()): number {
+export function connectionsFor(sharing: Sharing, machine = resources()): number {
   const { descriptors = 0, memoryBytes, heapBytes = Number.POSITIVE_INFINITY } = machine
-  // The pool of tables takes half of the descriptors, unless it is told otherwise.
-  const left = storage?.openFilesMax === undefined ? descriptors / 2 : descriptors - storage.openFilesMax
-  // Redis over HTTP may keep as many idle sockets open as there are connections, and its requests take more heap.
-  const weight = http?.rest === true ? 2 : 1
-  const fitting = Math.min(
-    (left - otherDescriptors) / (weight + (lendsTls ? 1 : 0)),
-    heapBytes / heapBytesPerConnection / weight
-  )
+  const fitting =
+    Math.min(descriptorsLeft(sharing, descriptors), heapBytes / heapBytesPerConnection) / weightOf(sharing)
   const { least, most } = connectionsDefault
   return Math.max(least, Math.floor(Math.min(most, fitting, memoryBytes / memoryBytesPerConnection)))
 }
+
+/** For how many TLS connections the descriptors suffice if there are I/O threads, which take a further one for each. */
+export const lentTlsConnectionsMax = (
+  sharing: Sharing,
+  descriptors: number = descriptorLimit() ?? Number.POSITIVE_INFINITY
+): number => Math.floor(descriptorsLeft(sharing, descriptors) / (weightOf(sharing) + 1))

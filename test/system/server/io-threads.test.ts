@@ -1,11 +1,16 @@
 // A server with I/O threads and many clients, as it is started from the command line or by a program.
+import { once } from 'node:events'
+import { connect as connectTls } from 'node:tls'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { availableMemoryBytes, machineLimits } from '../../../lib/base/memory.ts'
+import { serving } from '../../../scripts/support/servers.mjs'
 import { serve } from '../../../server/start/index.ts'
 import { connectTo } from '../../server/support/ask.ts'
+import { makeCertificates } from '../../server/support/certificates.ts'
+import { respOf } from '../../server/support/raw-client.ts'
 import { scratch } from '../../support/directory.ts'
 import { needsReactor, skipUnless } from '../../support/skip.ts'
-import { startServerProcess } from '../../support/varve.ts'
+import { spawnServer, startServerProcess } from '../../support/varve.ts'
 
 const fieldOf = (info: string, name: string): number => Number(new RegExp(` ${name}:(\\S*)`).exec(info)?.[1])
 
@@ -87,3 +92,20 @@ test.runIf(skipUnless(...needsReactor))(
     )
   }
 )
+
+test.runIf(skipUnless(...needsReactor) && hasMemory).each([
+  { given: '', threads: 1, connections: 1348 },
+  { given: '675', threads: 1, connections: 675 },
+  { given: '674', threads: 3, connections: 674 }
+])('with TLS and 4 096 descriptors, $connections connections leave $threads of 3 threads', async (row) => {
+  const { cert, key } = makeCertificates(scratch()).first
+  const env = { ...process.env, VARVE_TLS_CERT: cert, VARVE_TLS_KEY: key, VARVE_LIMITS_CONNECTIONS: row.given }
+  const node = ['sh', '-c', 'ulimit -n 4096; exec "$@"', 'sh', process.execPath]
+  await using server = await serving(
+    spawnServer(['--port', '0', '--dir', scratch(), '--io-threads', '3'], { env, node })
+  )
+  await using socket = connectTls({ host: '127.0.0.1', port: server.port, rejectUnauthorized: false })
+  socket.write(respOf('CONFIG', 'GET', 'io-threads', 'maxclients'))
+  const [reply] = await once(socket, 'data')
+  expect(String(reply).match(/^\d+/gm)?.map(Number)).toEqual([row.threads, row.connections])
+})

@@ -1,6 +1,12 @@
 // The defaults that follow the machine.
 import { expect, test } from 'vitest'
-import { connectionsFor, ioThreadsFor, ioThreadsWithin, quotaCores } from '../../../../server/base/config/machine.ts'
+import {
+  connectionsFor,
+  ioThreadsFor,
+  ioThreadsWithin,
+  lentTlsConnectionsMax,
+  quotaCores
+} from '../../../../server/base/config/machine.ts'
 
 const GiB = 2 ** 30
 
@@ -80,9 +86,17 @@ test.each([
   { descriptors: 8192, memoryBytes: 64 * GiB, connections: 3396 },
   { descriptors: 8192, memoryBytes: 64 * GiB, storage: { openFilesMax: 6000 }, connections: 1492 },
   { descriptors: 8192, memoryBytes: 64 * GiB, http: { rest: true }, connections: 1698 },
-  { descriptors: 8192, memoryBytes: 64 * GiB, lendsTls: true, connections: 1698 },
   { descriptors: 1024, memoryBytes: 64 * GiB, connections: 1000 },
   { descriptors: undefined, memoryBytes: 64 * GiB, connections: 1000 }
 ])('$descriptors descriptors and $memoryBytes bytes allow $connections connections', (row) => {
   expect(connectionsFor(row, row)).toBe(row.connections)
+})
+
+test.each([
+  { descriptors: 41_400, connections: 10_000 },
+  { descriptors: 8192, storage: { openFilesMax: 6000 }, connections: 746 },
+  { descriptors: 8192, http: { rest: true }, connections: 1132 },
+  { descriptors: Infinity, connections: Infinity }
+])('with I/O threads, $descriptors descriptors suffice for $connections TLS connections', (row) => {
+  expect(lentTlsConnectionsMax(row, row.descriptors)).toBe(row.connections)
 })
