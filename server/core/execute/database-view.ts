@@ -461,7 +461,9 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   #heldBytesMax(): number {
-    return this.isInScript ? this.caller.server.scripts.lua.limits.effects.bytesMax : transactionBytesMax(this.caller)
+    const { caller } = this
+    if (this.isInScript) return caller.server.scripts.lua.limits.effects.bytesMax
+    return this.execution.isSection ? caller.heldBytesMax : transactionBytesMax(caller)
   }
 
   #tooLarge(what: string): StoreError {

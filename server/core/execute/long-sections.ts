@@ -2,8 +2,8 @@
 // transaction does. It holds the write lock, so it costs other clients what MULTI and EXEC around it would.
 //
 // Unlike in a transaction, each request keeps its own outcome, and nothing fails that would succeed by itself. So the section
-// ends before a request that throws, needs the worker thread for a script, or makes it exceed the memory of a transaction.
-// The requests before that one are stored.
+// ends before a request that throws, needs the worker thread for a script, or makes it exceed the memory of a single command.
+// The requests before that one are stored. A transaction may hold more, but that could end a server in a small container.
 //
 // For example, `SMEMBERS s, DEL s` with 100 000 members begins on a snapshot, and starts again under the lock when DEL is about
 // to write. Other clients can read meanwhile, and their writes wait.
@@ -12,7 +12,6 @@ import { longBytes, type Reply, sizeOfReply } from '../../base/protocol/reply.ts
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
 import { fenced, needsDisk, needsLock, needsRoom } from '../store/signals.ts'
-import { transactionBytesMax } from './database-view.ts'
 import { retrying } from './execution.ts'
 import type { JobRun } from './job-run.ts'
 
@@ -37,7 +36,7 @@ export function* runSection(run: JobRun, section: readonly AdmittedRequest[]): S
   const { db } = run
   const { execution, caller } = db
   const { reservation, longReplies } = caller.link
-  const bytesMax = Math.min(transactionBytesMax(caller), longReplies?.bytesMax ?? Number.POSITIVE_INFINITY)
+  const bytesMax = Math.min(caller.heldBytesMax, longReplies?.bytesMax ?? Number.POSITIVE_INFINITY)
   let replyBytes = 0
   for (const request of section) {
     const { workspace, hits, misses, heapBytes } = execution
@@ -54,7 +53,7 @@ export function* runSection(run: JobRun, section: readonly AdmittedRequest[]): S
       reply = undefined
     }
     const bytes = reply === undefined ? 0 : sizeOfReply(reply)
-    if (reply === undefined || replyBytes + bytes > bytesMax || workspace.bytes > transactionBytesMax(caller)) {
+    if (reply === undefined || replyBytes + bytes > bytesMax || workspace.bytes > caller.heldBytesMax) {
       execution.rollback(start)
       Object.assign(execution, { hits, misses })
       break

@@ -104,7 +104,7 @@ export function inSlices(job: SlicedJob, use: (execution: SlicedExecution) => Pr
   }
   if (job.section === undefined && first.command.flags.includes('script'))
     return caller.server.scripts.supervise(caller.user, first, run)
-  if (!isHeavy(first)) return run()
+  if (!(job.section ?? [first]).some(isHeavy)) return run()
   const before = calculating
   const { promise, resolve: leave } = Promise.withResolvers<void>()
   calculating = promise

@@ -1,17 +1,26 @@
 // The requests of a short pipeline that read and write the same key run without another client between them.
+import { connect } from 'node:net'
+import { buffer } from 'node:stream/consumers'
 import { describe, expect, test, vi } from 'vitest'
+import { sliceUnits } from '../../../../lib/base/slices.ts'
+import { ok } from '../../../../server/base/protocol/reply.ts'
+import { heldBytesMin } from '../../../../server/base/protocol/request.ts'
 import { RespCodec } from '../../../../server/base/protocol/resp.ts'
 import { LongReplies } from '../../../../server/cluster/forwarding/long-replies.ts'
 import { ClusterMember } from '../../../../server/cluster/member/member.ts'
+import type { Command } from '../../../../server/core/commands/base/command.ts'
 import { defaultLimits } from '../../../../server/core/connection/limits.ts'
 import { AtomicSections } from '../../../../server/core/execute/atomic-sections.ts'
+import type { DatabaseView } from '../../../../server/core/execute/database-view.ts'
 import { Job } from '../../../../server/core/execute/job.ts'
+import { SlicedExecution } from '../../../../server/core/execute/sliced-execution.ts'
 import { StoreError } from '../../../../server/core/store/store.ts'
 import { WriteLock } from '../../../../server/core/store/write-lock.ts'
 import type { Server } from '../../../../server/start/server.ts'
 import { scratch } from '../../../support/directory.ts'
 import { ServedMembers } from '../../cluster/support/served-members.ts'
 import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
+import { respOf } from '../../support/raw-client.ts'
 import { atEnd, databaseStore, served } from '../../support/served.ts'
 import { turns } from '../../support/turns.ts'
 import { Client, encode, isError, isNil, type Value } from './support/client.ts'
@@ -204,6 +213,40 @@ describe('a long section', () => {
     const replies = await ask(`INCR k, ${long}, ${'GET big, '.repeat(3)}INCR k`)
     expect(replies.map((reply) => reply.slice(-2))).toEqual([':1', '$1', '\0x', '\0x', '\0x', ':2'])
     expect(runs.mock.calls).toEqual([[4]])
+  })
+
+  test('holds no longer reply than a pop may, so a longer read is sent in chunks', async () => {
+    const server = await served({ store: await databaseStore(scratch()), limits: { requestBytesMax: 2 ** 22 } })
+    const value = Buffer.alloc(2 ** 20)
+    const count = heldBytesMin / value.length + 2
+    const exchange = async (...requests: Buffer[]): Promise<number> =>
+      (await buffer(connect(server.address).end(Buffer.concat(requests)))).length
+    await exchange(...times(count, () => respOf('RPUSH', 'list', value)))
+    using streams = vi.spyOn(SlicedExecution.prototype, 'stream')
+    const bytes = await exchange(respOf('LRANGE', 'list', '0', '-1'), respOf('EXPIRE', 'list', '1000'))
+    expect(bytes).toBe(`*${count}\r\n:1\r\n`.length + count * (`$${value.length}\r\n\r\n`.length + value.length))
+    expect(streams).toHaveBeenCalledOnce()
+  })
+
+  test('waits for other heavy commands if any of its commands is one', async () => {
+    const slices: string[] = []
+    const heavy: Command = {
+      ...(commands.get('TEST.WORK_RO') as Command),
+      name: 'TEST.HEAVY',
+      arity: 2,
+      flags: ['read', 'heavy'],
+      *run(db, [key]) {
+        for (let i = 0; i < 10; i++) {
+          if ((db as DatabaseView).execution.mode === 'snapshot') slices.push(String(key))
+          db.collections.spend(sliceUnits)
+          yield
+        }
+        return ok
+      }
+    }
+    const server = await served({ commands: new Map([...commands, [heavy.name, heavy]]) })
+    await Promise.all(['a', 'b'].map((key) => clientAt(server)(`EXISTS ${key}, TEST.HEAVY ${key}, SET ${key} 1`)))
+    expect(slices.join('')).toMatch(/^(a+b+|b+a+)$/)
   })
 
   test('gets the refusal of an index as the reply to one request', async () => {
