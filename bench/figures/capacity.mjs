@@ -9,7 +9,8 @@ import { sized } from '../support/trial.mjs'
 import { bytesIn } from '../support/usage.mjs'
 
 /**
- * `readsMax` limits the disk reads of a get: a filter, an index and a block, and one more for a large value.
+ * `readsMax` limits the disk reads of a get: a filter, an index and a block, and one more for a large value. With small
+ * entries, the filters of the upper levels do not fit into the cache either.
  *
  * `shares` has the share of the entries that each round overwrites. The first round fills the upper levels, or makes
  * enough garbage that value files are rewritten. A second round measures the write factor, which would take too long for
@@ -17,7 +18,7 @@ import { bytesIn } from '../support/usage.mjs'
  */
 const shapes = {
   '1kb': { entries: 20_000_000, keyBytes: 16, valueBytes: 1000, readsMax: 3, shares: [1 / 2, 1 / 8] },
-  '16b': { entries: 300_000_000, keyBytes: 16, valueBytes: 16, readsMax: 3, shares: [1 / 8] },
+  '16b': { entries: 300_000_000, keyBytes: 16, valueBytes: 16, readsMax: 3.5, shares: [1 / 8] },
   '5kb': {
     entries: 2_000_000,
     keyBytes: 90,
@@ -106,12 +107,13 @@ async function read({ shape, path, container }, child, written) {
   const opened = await child.call('open', { path, shape })
   const measure = async (count) => {
     const before = container?.diskReads()
-    const { ms, readBytes } = await child.call('check', { ...written, count })
+    const { ms, readBytes, filters } = await child.call('check', { ...written, count })
     const reads = container && hundredths((container.diskReads() - before) / count)
-    return { reads, bytes: Math.round(readBytes / count), us: Math.round((1000 * ms) / count) }
+    const us = Math.round((1000 * ms) / count)
+    return { reads, filters: hundredths(filters / count), bytes: Math.round(readBytes / count), us }
   }
   const first = await measure(gets.first)
-  const { reads, bytes, us } = await measure(gets.later)
+  const { reads, filters, bytes, us } = await measure(gets.later)
   const [files, diskBytes] = [readdirSync(path).length, bytesIn(path)]
   const backup = diskBytes > backupBytesMax ? undefined : await child.call('backup', `${path}-backup`)
   await child.call('close')
@@ -121,6 +123,7 @@ async function read({ shape, path, container }, child, written) {
     openMs: Math.round(opened.ms),
     firstGetReads: first.reads,
     getReads: reads,
+    getFilters: filters,
     getBytes: bytes,
     getUs: us,
     backupSeconds: backup && secondsOf(backup)

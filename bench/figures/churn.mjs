@@ -9,10 +9,13 @@ import { fillStore, openStore } from '../support/stores.mjs'
 import { sized } from '../support/trial.mjs'
 import { bytesIn, bytesWritten, settle } from '../support/usage.mjs'
 
-/** By the size of the values. Those for 1 KB are below the figures of RocksDB. */
+/**
+ * By the size of the values. Those for 1 KB are below the figures of RocksDB. `space` takes the bytes of the data.
+ * Level 0, the output of its merge and the log do not shrink with the data, so they decide the size of a small database.
+ */
 const goals = {
-  1000: { filling: 4.5, overwriting: 4.5, space: 2 },
-  16000: { filling: 2.2, overwriting: 2.8, space: 1.5 }
+  1000: { filling: 4.5, overwriting: 4.5, space: (bytes) => hundredths(1.6 + 700e6 / bytes) },
+  16000: { filling: 2.2, overwriting: 2.8, space: () => 1.5 }
 }
 
 export async function run(options) {
@@ -48,7 +51,7 @@ export async function run(options) {
   const limits = goal && [
     limit('write amplification, filling', filling.written, goal.filling, ''),
     limit('write amplification, overwriting', overwriting.written, goal.overwriting, ''),
-    limit('largest directory per live byte', overwriting.peakSpace, goal.space, '')
+    limit('largest directory per live byte', overwriting.peakSpace, goal.space(liveBytes), '')
   ]
   return { liveBytes, results: [filling, overwriting], limits }
 }

@@ -109,14 +109,14 @@ export async function rest() {
  * @param {{ count: number, acknowledged: number, issued: number, isLatest?: boolean }} options
  */
 export async function check({ count, acknowledged, issued, isLatest = false }) {
-  const used = meter()
+  const [used, filtersBefore] = [meter(), db.stats().reads.filterChecks]
   await each(count, isLatest ? 64 : 1, async (i) => {
     const position = isLatest ? acknowledged - 1 - i : random(entries)
     const number = scattered(position, entries)
     const versions = position < acknowledged ? [1] : position < issued ? [0, 1] : [0]
     data.check(number, await db.get(data.key(number)), versions)
   })
-  return used()
+  return { ...used(), filters: db.stats().reads.filterChecks - filtersBefore }
 }
 
 /** @param {string} destination */
