@@ -81,7 +81,7 @@ test('several of Keyv 6 take the namespace that the program has given to the ada
 
 test('caches of cache-manager with an adapter each share a path, and clear only their own entries', async () => {
   const path = scratch()
-  const cacheOf = (namespace: string) => createCache({ stores: [new Keyv({ store: new KeyvVarve(path), namespace })] })
+  const cacheOf = (namespace: string) => createCache({ stores: [new Keyv6({ store: new KeyvVarve(path), namespace })] })
   const [users, pages] = [cacheOf('users'), cacheOf('pages')]
   await Promise.all([users.set('key', 'user'), pages.set('key', 'page')])
   await pages.clear()

@@ -16,7 +16,6 @@ import fastify from 'fastify'
 import { RedisPubSub } from 'graphql-redis-subscriptions'
 import { Redis } from 'ioredis'
 import { Redis as Redis5 } from 'ioredis5'
-import type { Keyv } from 'keyv5'
 import { RedisStore } from 'rate-limit-redis'
 import { RateLimiterRedis } from 'rate-limiter-flexible'
 import { createClient } from 'redis'
@@ -150,8 +149,7 @@ test('bottleneck shares its concurrency and its reservoir between two limiters',
 })
 
 test('cache-manager computes a value once, and again after the cache is cleared', async () => {
-  // cache-manager declares its stores with the types of Keyv 5.
-  const store = createKeyv({ url, ...unhurried }, { namespace: 'app' }) as unknown as Keyv
+  const store = createKeyv({ url, ...unhurried }, { namespace: 'app' })
   const cache = createCache({ stores: [store], ttl: hourMs })
   atEnd(() => cache.disconnect())
   let computed = 0
