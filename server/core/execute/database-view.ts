@@ -416,12 +416,12 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       chunks.add(headOf(count, shape))
       return { add: (item) => chunks.add(item), end: () => ({ kind: 'many', replies: chunks.take() }) }
     }
-    const mayStream = this.#mayStream()
+    const signal = this.#signalOfLongReply()
     const isAlone = !this.isNested && !this.execution.isSection
     let room = isAlone ? this.caller.heldBytesMax : this.#heldBytesMax()
     const items = this.heldItems()
     const add = (item: Reply): void => {
-      if (mayStream && items.weightAt(count) > streamedBytesMin) throw needsStreaming
+      if (signal !== undefined && items.weightAt(count) > streamedBytesMin) throw signal
       if (items.bytes > heldBytesMin && items.bytes > room) throw this.#tooLarge('reply')
       if (isAlone) room -= itemBytes
       else this.execution.heapBytes += heapCosts.buffer
@@ -450,7 +450,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     const { received } = this.caller.server.scripts.lua.limits
     if (this.isInScript && length > received.bytesMax) throw new CommandRefusal(received.refusal)
     if (length > streamedBytesMin && execution.mode === 'short') throw tooLong
-    if (length > streamedBytesMin && this.#mayStream()) throw needsStreaming
+    const signal = length > streamedBytesMin ? this.#signalOfLongReply() : undefined
+    if (signal !== undefined) throw signal
     const value = Buffer.alloc(length)
     let at = 0
     const next = (bytes: number): Buffer => {
@@ -471,9 +472,15 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return new StoreError('TOO_LARGE', `the ${what} is too large; ask for less at once, or raise ${setting}`)
   }
 
-  #mayStream(): boolean {
-    const { mode, runner } = this.execution
-    return this.within === undefined && mode === 'snapshot' && runner.isReplySent && runner.first.kind === 'read'
+  /**
+   * Any number of clients may run on snapshots at once, so they should not each hold a long reply. A read sends it in chunks.
+   * A section has a write, so it takes the lock at once, where it would gather the reply again anyway.
+   */
+  #signalOfLongReply(): Error | undefined {
+    const { mode, runner, isSection } = this.execution
+    if (mode !== 'snapshot') return undefined
+    if (runner.first.kind !== 'read') return isSection ? needsLock : undefined
+    return this.within === undefined && runner.isReplySent ? needsStreaming : undefined
   }
 
   *flush(): Steps<void> {

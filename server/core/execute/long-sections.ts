@@ -6,7 +6,7 @@
 // The requests before that one are stored. A transaction may hold more, but that could end a server in a small container.
 //
 // For example, `SMEMBERS s, DEL s` with 100 000 members begins on a snapshot, and starts again under the lock when DEL is about
-// to write. Other clients can read meanwhile, and their writes wait.
+// to write, or when the reply turns out to be long. Other clients can read meanwhile, and their writes wait.
 
 import { longBytes, type Reply, sizeOfReply } from '../../base/protocol/reply.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'

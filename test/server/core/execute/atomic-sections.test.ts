@@ -13,6 +13,7 @@ import { defaultLimits } from '../../../../server/core/connection/limits.ts'
 import { AtomicSections } from '../../../../server/core/execute/atomic-sections.ts'
 import type { DatabaseView } from '../../../../server/core/execute/database-view.ts'
 import { Job } from '../../../../server/core/execute/job.ts'
+import { JobRun } from '../../../../server/core/execute/job-run.ts'
 import { SlicedExecution } from '../../../../server/core/execute/sliced-execution.ts'
 import { StoreError } from '../../../../server/core/store/store.ts'
 import { WriteLock } from '../../../../server/core/store/write-lock.ts'
@@ -226,6 +227,25 @@ describe('a long section', () => {
     const bytes = await exchange(respOf('LRANGE', 'list', '0', '-1'), respOf('EXPIRE', 'list', '1000'))
     expect(bytes).toBe(`*${count}\r\n:1\r\n`.length + count * (`$${value.length}\r\n\r\n`.length + value.length))
     expect(streams).toHaveBeenCalledOnce()
+  })
+
+  test.each([
+    ['elements', 'RPUSH', ['LRANGE', 'key', '0', '-1']],
+    ['a bitmap', 'SETBIT', ['GET', 'key']]
+  ])('gathers a long reply of %s only under the lock, so one client at a time holds it', async (_, fill, read) => {
+    const server = await served({ store: await databaseStore(scratch()) })
+    const exchange = async (...requests: Buffer[]): Promise<number> =>
+      (await buffer(connect(server.address).end(Buffer.concat(requests)))).length
+    const part = (i: number) => (fill === 'RPUSH' ? [Buffer.alloc(2 ** 16)] : [`${(i + 1) * 2 ** 19}`, '1'])
+    for (let i = 0; i < 128; i++) await exchange(respOf(fill, 'key', ...part(i)))
+    const modes: string[] = []
+    const { finish } = JobRun.prototype
+    using _finish = vi.spyOn(JobRun.prototype, 'finish').mockImplementation(function (this: JobRun, ...args) {
+      modes.push(this.db.execution.mode)
+      return finish.apply(this, args)
+    })
+    expect(await exchange(respOf(...read), respOf('EXPIRE', 'key', '1000'))).toBeGreaterThan(2 ** 23)
+    expect(modes).toEqual(['locked', 'locked'])
   })
 
   test('waits for other heavy commands if any of its commands is one', async () => {
