@@ -42,18 +42,22 @@ export function loadMsgpack(require: (name: string) => unknown = createRequire(i
   }
 }
 
-/** msgpackr does not list its extensions, so the first instance of each class is packed to see its form. */
+/** msgpackr does not list its extensions, so an empty instance of each class is packed to see its form. */
 function extensionTest(packr: Packr): (value: object) => boolean {
   const byPrototype = new WeakMap<object, boolean>()
+  const probe = (prototype: object, value: object): boolean => {
+    const { constructor: type } = prototype
+    if (Reflect.get(globalThis, type?.name) === type || ArrayBuffer.isView(value)) return false
+    try {
+      return isOwnExtension(packr.pack(Object.create(prototype, { toJSON: { value: () => null } })))
+    } catch {
+      // An extension needs the fields of a real instance.
+      return isOwnExtension(packr.pack(value))
+    }
+  }
   return (value) => {
     const prototype: object | null = Object.getPrototypeOf(value)
-    if (prototype === null || prototype === Object.prototype) return false
-    try {
-      return byPrototype.getOrInsertComputed(prototype, () => isOwnExtension(packr.pack(value)))
-    } catch {
-      // The walk names the field that cannot be stored.
-      return false
-    }
+    return prototype !== null && byPrototype.getOrInsertComputed(prototype, () => probe(prototype, value))
   }
 }
 

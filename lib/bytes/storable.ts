@@ -95,9 +95,10 @@ function isKeptPrimitive(value: unknown, isJson: boolean): boolean {
 function walk(given: unknown, step: Step, target: Target, depth: number, above: Ancestors): unknown {
   let value = given as Fields
   if (!isPlain(value)) {
-    if (target !== 'json' && typeof given === 'object' && target.hasExtension(value)) return given
-    const other = substituteOf(given, step, target === 'json', depth)
-    if (typeof other !== 'object' || other === null || isEncodedWhole(other)) return other
+    if (hasExtension(given, target)) return given
+    const other = substituteOf(given, step, target, depth)
+    if (typeof other !== 'object' || other === null || isEncodedWhole(other) || hasExtension(other, target))
+      return other
     value = other as Fields
   }
   const ancestors = depth < untrackedDepth ? undefined : withAncestor(above, given as object)
@@ -107,6 +108,9 @@ function walk(given: unknown, step: Step, target: Target, depth: number, above: 
   ancestors?.delete(given as object)
   return result
 }
+
+const hasExtension = (value: unknown, target: Target): boolean =>
+  target !== 'json' && typeof value === 'object' && value !== null && target.hasExtension(value)
 
 // The constructor of some iterators is Object too, as of those of `events.on` and of a ReadableStream.
 const isPlain = (value: Fields): boolean =>
@@ -178,8 +182,9 @@ const tagOf = (value: unknown): string => Object.prototype.toString.call(value).
 const isEncodedWhole = (value: object): boolean => types.isDate(value) || ArrayBuffer.isView(value)
 
 /** Returns a primitive, a date or bytes that the encoder keeps, or else an array or object that has to be walked. */
-function substituteOf(given: unknown, step: Step, isJson: boolean, depth: number): unknown {
+function substituteOf(given: unknown, step: Step, target: Target, depth: number): unknown {
   if (given === undefined) return given
+  const isJson = target === 'json'
   const { toJSON } = given as Fields
   if (toJSON === RealDate.prototype.toJSON && given instanceof RealDate && !Number.isNaN(given.getTime())) return given
   // msgpackr has forms for dates and bytes. The `toJSON` of a Buffer loses nothing, and its result is long.
@@ -190,6 +195,7 @@ function substituteOf(given: unknown, step: Step, isJson: boolean, depth: number
       : toJSON.call(given, String(step))
   if (typeof value !== 'object' || value === null)
     return primitiveOf(value, isJson && typeof step === 'string' && depth > 0, isJson)
+  if (hasExtension(value, target)) return value
   const other = Array.isArray(value) ? value : objectOf(value, isJson)
   if (other !== value || typeof (value as Fields)['toJSON'] !== 'function' || isEncodedWhole(value)) return other
   // The encoder must not call the `toJSON` of a result of `toJSON`.

@@ -153,3 +153,26 @@ test("'msgpack' leaves a class with an extension of msgpackr to that extension",
   expect(await space.get('order')).toStrictEqual(order)
   await expect(space.put('other', new Set([1]))).rejects.toThrow('is a Set')
 })
+
+test("'msgpack' takes no class for one with an extension because of its content, and reports the error of one", async () => {
+  class Price {
+    constructor(readonly text?: string) {}
+    toJSON(): string {
+      return 'lost'
+    }
+  }
+  class Box {
+    constructor(readonly content: unknown) {}
+    toJSON(): unknown {
+      return this.content
+    }
+  }
+  const write = ({ text }: Price): string => text ?? expect.fail('no text')
+  createRequire(import.meta.url)('msgpackr').addExtension({ Class: Price, type: 13, write, read: String })
+  await using db = await openMemory(native.memoryFileSystem())
+  const space = db.space('boxes', { valueEncoding: 'msgpack' })
+  await expect(space.put('a', new Price())).rejects.toThrow('no text')
+  await space.put('a', new Box(new Price('1')))
+  expect(await space.get('a')).toBe('1')
+  await expect(space.put('a', new Box(new Set([1])))).rejects.toThrow('is a Set')
+})
