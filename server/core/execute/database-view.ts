@@ -474,7 +474,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   /**
    * Any number of clients may run on snapshots at once, so they should not each hold a long reply. A read sends it in chunks.
-   * A section has a write, so it takes the lock at once, where it would gather the reply again anyway.
+   * A section has a write, so it takes the lock at once, even if that write turns out to change nothing.
    */
   #signalOfLongReply(): Error | undefined {
     const { mode, runner, isSection } = this.execution

@@ -232,7 +232,7 @@ describe('a long section', () => {
   test.each([
     ['elements', 'RPUSH', ['LRANGE', 'key', '0', '-1']],
     ['a bitmap', 'SETBIT', ['GET', 'key']]
-  ])('gathers a long reply of %s only under the lock, so one client at a time holds it', async (_, fill, read) => {
+  ])('gathers a long reply of %s under the lock, and not on a snapshot first', async (_, fill, read) => {
     const server = await served({ store: await databaseStore(scratch()) })
     const exchange = async (...requests: Buffer[]): Promise<number> =>
       (await buffer(connect(server.address).end(Buffer.concat(requests)))).length
