@@ -121,7 +121,10 @@ async function serve(node) {
 }
 
 async function main(files) {
-  const missing = [...(hasWine ? [] : ['wine64']), ...(hasMingw ? [] : ['g++-mingw-w64-x86-64-posix'])]
+  const missing = [
+    ...(hasWine ? [] : ['wine64 (version 9 or later, as in Debian 13)']),
+    ...(hasMingw ? [] : ['g++-mingw-w64-x86-64-posix'])
+  ]
   if (missing.length > 0) {
     console.log(`wine: the Debian packages ${missing.join(' and ')} are missing`)
     return exitNotThere

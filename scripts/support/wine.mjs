@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root, scratch } from './project.mjs'
+import { output, root, scratch } from './project.mjs'
 import { fetchWindowsNode } from './tools.mjs'
 
 const folder = join(scratch, 'windows')
@@ -15,7 +15,8 @@ const env = {
   WINEDLLOVERRIDES: 'mscoree,mshtml='
 }
 
-export const hasWine = wine !== undefined
+/** Under Wine 8, Node.js 26 ends at its start with "Fatal process out of memory". Wine 9 has not been tried. */
+export const hasWine = wine !== undefined && Number(/^wine-(\d+)/.exec(output(wine, ['--version']) ?? '')?.[1]) >= 9
 
 /** The path under which a Windows program finds a file of this machine. */
 export const windowsPath = (path) => `Z:${path.replaceAll('/', '\\')}`
