@@ -33,7 +33,8 @@ jobs:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
     # Privileged for mounts, strace and the sanitizers.
     container:
-      image: node:26-bookworm
+      # The Wine of Debian 12 cannot run Node.js 26.
+      image: node:26-${{ matrix.part == 'platforms' && 'trixie' || 'bookworm' }}
       options: --privileged
     steps:
       - uses: actions/checkout@v5
