@@ -127,7 +127,10 @@ test.each(['json', 'msgpack'] as const)(
 
 test("'msgpack' leaves a class with an extension of msgpackr to that extension", async () => {
   class Money {
-    constructor(readonly cents: bigint) {}
+    readonly cents: bigint
+    constructor(cents: bigint) {
+      this.cents = cents
+    }
     toJSON(): string {
       return `${this.cents} cents`
     }
@@ -156,13 +159,19 @@ test("'msgpack' leaves a class with an extension of msgpackr to that extension",
 
 test("'msgpack' takes no class for one with an extension because of its content, and reports the error of one", async () => {
   class Price {
-    constructor(readonly text?: string) {}
+    readonly text: string | undefined
+    constructor(text?: string) {
+      this.text = text
+    }
     toJSON(): string {
       return 'lost'
     }
   }
   class Box {
-    constructor(readonly content: unknown) {}
+    readonly content: unknown
+    constructor(content: unknown) {
+      this.content = content
+    }
     toJSON(): unknown {
       return this.content
     }
