@@ -2,9 +2,12 @@
 // memory.
 // asan: yes
 
+import { symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { scratch } from '../support/directory.ts'
+import { isWindows, skipUnless } from '../support/skip.ts'
 import { done, failure, rejection } from './support/jobs.ts'
 
 const executor = native.threadExecutor(1, 1)
@@ -153,3 +156,15 @@ describe('memory file systems', () => {
     expect(failure(() => native.memoryDigest(fs)).message).toBe('fs must be a memory file system')
   })
 })
+
+// A table with two hard links counts as part of a checkpoint, whose removal does not free any space.
+test.runIf(skipUnless('links to files', !isWindows, 'Windows needs a privilege for them'))(
+  'stat does not count a symbolic link as a hard link',
+  async () => {
+    const directory = scratch()
+    writeFileSync(join(directory, 'file'), 'hello')
+    symlinkSync('file', join(directory, 'link'))
+    const stat = await done(native.stat(executor, native.posixFileSystem(), join(directory, 'link')))
+    expect(stat).toMatchObject({ size: 5, links: 1 })
+  }
+)

@@ -40,10 +40,11 @@ struct FileStat {
   uint64_t allocated_bytes = 0;  // size of the blocks that it occupies on disk
   uint64_t device = 0;
   uint64_t inode = 0;
-  // Of a file: the number of its names. On POSIX systems, a symbolic link at the path is one more.
-  uint64_t links = 0;
+  uint64_t links = 0;  // of a file: the number of its hard links
   int64_t modified_ms = 0;
   bool is_directory = false;
+  // Only on POSIX systems. The other fields describe the target of the link.
+  bool is_symbolic_link = false;
 };
 
 // A write of whole blocks that returns when they are on disk. The parts follow each other in the

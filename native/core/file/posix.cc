@@ -97,13 +97,13 @@ Status PosixFileSystemImpl::Stat(const std::string& path, FileStat* stat) {
     return Outcome(fstatat(place.at(), place.name.c_str(), &system, flags), "cannot stat", path);
   };
   VARVE_TRY(read(AT_SYMLINK_NOFOLLOW));
-  const bool is_link = S_ISLNK(system.st_mode);
-  if (is_link) VARVE_TRY(read(0));
+  stat->is_symbolic_link = S_ISLNK(system.st_mode);
+  if (stat->is_symbolic_link) VARVE_TRY(read(0));
   stat->size = static_cast<uint64_t>(system.st_size);
   stat->allocated_bytes = static_cast<uint64_t>(system.st_blocks) * 512;
   stat->device = static_cast<uint64_t>(system.st_dev);
   stat->inode = static_cast<uint64_t>(system.st_ino);
-  stat->links = static_cast<uint64_t>(system.st_nlink) + (is_link ? 1 : 0);
+  stat->links = static_cast<uint64_t>(system.st_nlink);
   stat->modified_ms = ModifiedMs(system);
   stat->is_directory = S_ISDIR(system.st_mode);
   return Status::Ok();

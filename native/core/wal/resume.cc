@@ -9,7 +9,7 @@ bool Wal::CanResume(FileSystem* fs) const {
   FileStat stat;
   std::unique_ptr<File> file;
   // An append would also change a copy of the directory that consists of links, or its original.
-  return fs->Stat(path, &stat).ok() && stat.links == 1 &&
+  return fs->Stat(path, &stat).ok() && stat.links == 1 && !stat.is_symbolic_link &&
          fs->Open(path, OpenMode::kReadWrite, &file).ok();
 }
 
