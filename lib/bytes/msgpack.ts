@@ -42,14 +42,19 @@ export function loadMsgpack(require: (name: string) => unknown = createRequire(i
   }
 }
 
+/** msgpackr packs these before it looks for an extension. */
+const neverExtended = new Set<object>([Object.prototype, Array.prototype, Map.prototype])
+
+/** They make an object look like one of a subclass with `toJSON`, to which msgpackr applies only the program's extensions. */
+const probeFields: PropertyDescriptorMap = { constructor: { value: undefined }, toJSON: { value: () => null } }
+
 /** msgpackr does not list its extensions, so an empty instance of each class is packed to see its form. */
 function extensionTest(packr: Packr): (value: object) => boolean {
   const byPrototype = new WeakMap<object, boolean>()
   const probe = (prototype: object, value: object): boolean => {
-    const { constructor: type } = prototype
-    if (Reflect.get(globalThis, type?.name) === type || ArrayBuffer.isView(value)) return false
+    if (neverExtended.has(prototype)) return false
     try {
-      return isOwnExtension(packr.pack(Object.create(prototype, { toJSON: { value: () => null } })))
+      return isOwnExtension(packr.pack(Object.create(prototype, probeFields)))
     } catch {
       // An extension needs the fields of a real instance.
       return isOwnExtension(packr.pack(value))

@@ -3,6 +3,7 @@ import { createRequire } from 'node:module'
 import { runInNewContext } from 'node:vm'
 import { expect, test, vi } from 'vitest'
 import native from '#native'
+import { loadMsgpack } from '../../../lib/bytes/msgpack.ts'
 import { openMemory } from '../support/databases.ts'
 
 const refused = Symbol('refused')
@@ -184,4 +185,34 @@ test("'msgpack' takes no class for one with an extension because of its content,
   await space.put('a', new Box(new Price('1')))
   expect(await space.get('a')).toBe('1')
   await expect(space.put('a', new Box(new Set([1])))).rejects.toThrow('is a Set')
+})
+
+/** Extensions cannot be removed, and other tests of this process store the same built-in classes. */
+function privateMsgpackr() {
+  const require = createRequire(import.meta.url)
+  const path = require.resolve('msgpackr')
+  const shared = require.cache[path]
+  delete require.cache[path]
+  const own = require(path)
+  require.cache[path] = shared
+  return own
+}
+
+test.each([
+  [URL, new URL('https://example.com/'), String, (text: string) => new URL(text)],
+  [Set, new Set([1, 2]), Array.from, (items: number[]) => new Set(items)],
+  [RegExp, /a+/, ({ source }: RegExp) => source, RegExp],
+  [Float32Array, Float32Array.of(0.5), Array.from, (items: number[]) => Float32Array.from(items)]
+])("'msgpack' leaves the built-in class %o to an extension of the program", (Class, value, write, read) => {
+  const msgpackr = privateMsgpackr()
+  msgpackr.addExtension({ Class, type: 20, write: write.bind(undefined), read })
+  const { encode, decode } = loadMsgpack(() => msgpackr)
+  expect(decode(Buffer.from(encode({ value })))).toStrictEqual({ value })
+  expect(() => encode(new WeakSet())).toThrow('is a WeakSet')
+})
+
+test("'msgpack' checks a Map in spite of an extension, which msgpackr would not use", () => {
+  const msgpackr = privateMsgpackr()
+  msgpackr.addExtension({ Class: Map, type: 20, write: () => [], read: () => new Map() })
+  expect(() => loadMsgpack(() => msgpackr).encode(new Map([['a', new Set()]]))).toThrow(/is a (Map|Set)/)
 })
