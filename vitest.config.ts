@@ -66,6 +66,8 @@ export default defineConfig({
     ],
     tags: [{ name: 'long', description: 'Only `npm run test:long` runs it.', skip: !runsTagged }],
     ...(!runsUntagged && { tagsFilter: ['long'] }),
+    // The cache keeps the resolved imports of a test, and does not know that they depend on VARVE_SOURCES.
+    fsModuleCache: !usesSources,
     pool: 'forks',
     sequence: { setupFiles: 'list', sequencer: SlowFilesFirst },
     // The system tests often wait for an election or a disk.
