@@ -60,7 +60,7 @@ async function lmdb(path) {
 
 function openSqlite(path) {
   // `compare` has installed the package. Importing support/installed.mjs for its folder would slow down the start.
-  const folder = resolve(import.meta.dirname, `../../../.setup/tools/sqlite-${process.versions.modules}`)
+  const folder = resolve(import.meta.dirname, '../../../.setup/tools/sqlite')
   const Database = createRequire(`${folder}/`)('better-sqlite3')
   const db = new Database(`${path}.sqlite`)
   db.pragma('journal_mode = WAL')
