@@ -54,11 +54,12 @@ function extensionTest(packr: Packr): (value: object) => boolean {
   const probe = (prototype: object, value: object): boolean => {
     if (neverExtended.has(prototype)) return false
     try {
-      return isOwnExtension(packr.pack(Object.create(prototype, probeFields)))
+      const packed = packr.pack(Object.create(prototype, probeFields))
+      if (packed.length > 0) return isOwnExtension(packed)
     } catch {
-      // An extension needs the fields of a real instance.
-      return isOwnExtension(packr.pack(value))
+      // An extension that needs the fields of a real instance throws, or writes nothing.
     }
+    return isOwnExtension(packr.pack(value))
   }
   return (value) => {
     const prototype: object | null = Object.getPrototypeOf(value)
@@ -66,12 +67,14 @@ function extensionTest(packr: Packr): (value: object) => boolean {
   }
 }
 
-/** The types of programs are 1 to 127. msgpackr uses 0 for `undefined`, and negative ones are reserved. */
+/** msgpackr itself uses the type 0 for `undefined`, and -1 for dates. */
 function isOwnExtension(packed: Buffer): boolean {
   const marker = packed[0] as number
   const isFixed = marker >= 0xd4 && marker <= 0xd8
   const hasLength = marker >= 0xc7 && marker <= 0xc9
-  return (isFixed || hasLength) && packed.readInt8(isFixed ? 1 : 1 + 2 ** (marker - 0xc7)) > 0
+  if (!isFixed && !hasLength) return false
+  const type = packed.readInt8(isFixed ? 1 : 1 + 2 ** (marker - 0xc7))
+  return type !== 0 && type !== -1
 }
 
 const uint8Marker = 0xcc

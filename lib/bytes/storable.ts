@@ -116,7 +116,9 @@ const hasExtension = (value: unknown, target: Target): boolean =>
 const isPlain = (value: Fields): boolean =>
   typeof value === 'object' &&
   value['toJSON'] === undefined &&
-  (Array.isArray(value) || (value.constructor === Object && typeof value['next'] !== 'function'))
+  (Array.isArray(value)
+    ? value.constructor === Array
+    : value.constructor === Object && typeof value['next'] !== 'function')
 
 function withAncestor(above: Ancestors, value: object): Set<object> {
   if (above?.has(value) === true) throw new Loss('part of a cycle', 'Store an id in place of the reference.')

@@ -216,3 +216,37 @@ test("'msgpack' checks a Map in spite of an extension, which msgpackr would not 
   msgpackr.addExtension({ Class: Map, type: 20, write: () => [], read: () => new Map() })
   expect(() => loadMsgpack(() => msgpackr).encode(new Map([['a', new Set()]]))).toThrow(/is a (Map|Set)/)
 })
+
+test.each([1, 200])("'msgpack' finds an extension of type %i that packs a field as it is", (type) => {
+  class Id {
+    readonly bytes: Buffer
+    constructor(bytes: Buffer) {
+      this.bytes = Buffer.from(bytes)
+    }
+    toJSON(): string {
+      return 'lost'
+    }
+  }
+  const msgpackr = privateMsgpackr()
+  msgpackr.addExtension({ Class: Id, type, pack: (id: Id) => id.bytes, unpack: (bytes: Buffer) => new Id(bytes) })
+  const { encode, decode } = loadMsgpack(() => msgpackr)
+  const value = { id: new Id(Buffer.from('ab')) }
+  expect(decode(Buffer.from(encode(value)))).toStrictEqual(value)
+})
+
+test("'msgpack' leaves a subclass of Array to its extension, and checks one that has none", () => {
+  class Amounts extends Array {}
+  class Others extends Array {}
+  const msgpackr = privateMsgpackr()
+  msgpackr.addExtension({
+    Class: Amounts,
+    type: 20,
+    write: (amounts: Amounts) => Array.from(amounts, String),
+    read: (texts: string[]) => Amounts.from(texts, BigInt)
+  })
+  const { encode, decode } = loadMsgpack(() => msgpackr)
+  const amounts = Amounts.of(1n)
+  for (const value of [amounts, [amounts], { amounts }]) expect(decode(Buffer.from(encode(value)))).toStrictEqual(value)
+  expect(decode(Buffer.from(encode(Others.of(1))))).toStrictEqual([1])
+  expect(() => encode(Others.of(new Set()))).toThrow('is a Set')
+})
