@@ -66,7 +66,7 @@ export default defineConfig({
     ],
     tags: [{ name: 'long', description: 'Only `npm run test:long` runs it.', skip: !runsTagged }],
     ...(!runsUntagged && { tagsFilter: ['long'] }),
-    // The cache keeps the resolved imports of a test, and does not know that they depend on VARVE_SOURCES.
+    // The cache keeps the resolved imports of a test, which depend on VARVE_SOURCES. Its key lacks that variable.
     fsModuleCache: !usesSources,
     pool: 'forks',
     sequence: { setupFiles: 'list', sequencer: SlowFilesFirst },

@@ -157,7 +157,7 @@ describe('memory file systems', () => {
   })
 })
 
-// A table with two hard links counts as part of a checkpoint, whose removal does not free any space.
+// The engine takes a table with two hard links for part of a checkpoint, and expects no free space from removing it.
 test.runIf(skipUnless('links to files', !isWindows, 'Windows needs a privilege for them'))(
   'stat does not count a symbolic link as a hard link',
   async () => {

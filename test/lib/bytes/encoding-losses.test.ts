@@ -205,7 +205,7 @@ test.each([
   [Float32Array, Float32Array.of(0.5), Array.from, (items: number[]) => Float32Array.from(items)]
 ])("'msgpack' leaves the built-in class %o to an extension of the program", (Class, value, write, read) => {
   const msgpackr = privateMsgpackr()
-  msgpackr.addExtension({ Class, type: 20, write: write.bind(undefined), read })
+  msgpackr.addExtension({ Class, type: 20, write, read })
   const { encode, decode } = loadMsgpack(() => msgpackr)
   expect(decode(Buffer.from(encode({ value })))).toStrictEqual({ value })
   expect(() => encode(new WeakSet())).toThrow('is a WeakSet')
