@@ -55,11 +55,11 @@ function extensionTest(packr: Packr): (value: object) => boolean {
     if (neverExtended.has(prototype)) return false
     try {
       const packed = packr.pack(Object.create(prototype, probeFields))
-      if (packed.length > 0) return isOwnExtension(packed)
+      if (packed.length > 0) return isOwnExtension(packed, value)
     } catch {
       // An extension that needs the fields of a real instance throws, or writes nothing.
     }
-    return isOwnExtension(packr.pack(value))
+    return isOwnExtension(packr.pack(value), value)
   }
   return (value) => {
     const prototype: object | null = Object.getPrototypeOf(value)
@@ -68,13 +68,13 @@ function extensionTest(packr: Packr): (value: object) => boolean {
 }
 
 /** msgpackr itself uses the type 0 for `undefined`, and -1 for dates. */
-function isOwnExtension(packed: Buffer): boolean {
+function isOwnExtension(packed: Buffer, value: object): boolean {
   const marker = packed[0] as number
   const isFixed = marker >= 0xd4 && marker <= 0xd8
   const hasLength = marker >= 0xc7 && marker <= 0xc9
   if (!isFixed && !hasLength) return false
   const type = packed.readInt8(isFixed ? 1 : 1 + 2 ** (marker - 0xc7))
-  return type !== 0 && type !== -1
+  return type === -1 ? !(value instanceof Date) : type !== 0
 }
 
 const uint8Marker = 0xcc

@@ -217,7 +217,7 @@ test("'msgpack' checks a Map in spite of an extension, which msgpackr would not 
   expect(() => loadMsgpack(() => msgpackr).encode(new Map([['a', new Set()]]))).toThrow(/is a (Map|Set)/)
 })
 
-test.each([1, 200])("'msgpack' finds an extension of type %i that packs a field as it is", (type) => {
+test.each([1, 200, 255])("'msgpack' finds an extension of type %i that packs a field as it is", (type) => {
   class Id {
     readonly bytes: Buffer
     constructor(bytes: Buffer) {
