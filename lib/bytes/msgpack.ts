@@ -5,6 +5,7 @@
 // and those that the program registers with `addExtension`.
 
 import { createRequire } from 'node:module'
+import { types } from 'node:util'
 import { invalid, VarveError } from '../base/errors.ts'
 import { mismatch } from './codec.ts'
 import { storable } from './storable.ts'
@@ -74,7 +75,7 @@ function isOwnExtension(packed: Buffer, value: object): boolean {
   const hasLength = marker >= 0xc7 && marker <= 0xc9
   if (!isFixed && !hasLength) return false
   const type = packed.readInt8(isFixed ? 1 : 1 + 2 ** (marker - 0xc7))
-  return type === -1 ? !(value instanceof Date) : type !== 0
+  return type === -1 ? !types.isDate(value) : type !== 0
 }
 
 const uint8Marker = 0xcc

@@ -250,3 +250,20 @@ test("'msgpack' leaves a subclass of Array to its extension, and checks one that
   expect(decode(Buffer.from(encode(Others.of(1))))).toStrictEqual([1])
   expect(() => encode(Others.of(new Set()))).toThrow('is a Set')
 })
+
+test("'msgpack' finds an extension of the type of timestamps while a test has replaced Date", ({ onTestFinished }) => {
+  class Stamp {
+    toJSON(): string {
+      return 'lost'
+    }
+  }
+  const msgpackr = privateMsgpackr()
+  msgpackr.addExtension({ Class: Stamp, type: 255, pack: () => Buffer.alloc(4), unpack: () => new Stamp() })
+  const { encode, decode } = loadMsgpack(() => msgpackr)
+  onTestFinished(() => void vi.unstubAllGlobals())
+  vi.stubGlobal(
+    'Date',
+    Object.assign(() => 0, { now: Date.now })
+  )
+  expect(decode(Buffer.from(encode(new Stamp())))).toBeInstanceOf(Stamp)
+})
