@@ -118,16 +118,33 @@ function report(done: Done): void {
 
 const plainNote = 'The database is encrypted, but the export is not.'
 
-async function warnOfServers(servers: readonly { readonly wire: Wire }[]): Promise<void> {
+type Conversion = (pages: Pages) => Pages
+
+const conversionFor = (hasImport: boolean): Conversion => (hasImport ? withTrueTimes : (pages) => pages)
+
+const converted = (dataset: Dataset, convert: Conversion): Dataset => ({
+  ...dataset,
+  open: (database) => dataset.open(database).then(convert)
+})
+
+/** Returns whether one of them has an open import. */
+async function warnOfServers(servers: readonly { readonly wire: Wire }[]): Promise<boolean> {
   if ((await Promise.all(servers.map(({ wire }) => isEncryptedAt(wire)))).includes(true)) say(plainNote)
-  warnOfImport(await importPhasesOf(servers), 'export')
+  return warnOfImport(await importPhasesOf(servers), 'export')
 }
 
 /** Warns of a directory, and converts the times of its open import. A server converts them by itself. */
-async function conversionIn(db: Database<Buffer, Buffer>): Promise<(pages: Pages) => Pages> {
+async function conversionIn(db: Database<Buffer, Buffer>): Promise<Conversion> {
   if (db.stats().encryption.isEncrypted) say(plainNote)
-  return warnOfImport([await importPhaseIn(db)], 'export') ? withTrueTimes : (pages) => pages
+  return conversionFor(warnOfImport([await importPhaseIn(db)], 'export'))
 }
+
+/**
+ * Warns of shards, and converts the times of all: slots take their shifted times along, also to a shard without an import.
+ * REQUIRES: it runs before the snapshots are taken, because the import may end at any time.
+ */
+const conversionInShards = async (shards: readonly { readonly wire: Wire }[]): Promise<Conversion> =>
+  conversionFor(await warnOfServers(shards))
 
 function withDataset(flags: ExportFlags, use: (dataset: Dataset) => Promise<Done>): Promise<Done> {
   const choice = { database: flags.db, space: flags.space, range: rangeOf(flags) }
@@ -135,8 +152,7 @@ function withDataset(flags: ExportFlags, use: (dataset: Dataset) => Promise<Done
   if (flags.dir !== undefined) {
     return withDirectory(flags.dir, true, async (db) => {
       const convert = await conversionIn(db)
-      const dataset = await datasetOfDirectory(db, choice)
-      return use({ ...dataset, open: (database) => dataset.open(database).then(convert) })
+      return use(converted(await datasetOfDirectory(db, choice), convert))
     })
   }
   return withServerOrShards(
@@ -146,8 +162,8 @@ function withDataset(flags: ExportFlags, use: (dataset: Dataset) => Promise<Done
       return use(await datasetOfServer(wire, choice))
     },
     async (shards) => {
-      await warnOfServers(shards)
-      return withDatasetOfShards(shards, choice.range, pin, use)
+      const convert = await conversionInShards(shards)
+      return withDatasetOfShards(shards, choice.range, pin, (dataset) => use(converted(dataset, convert)))
     }
   )
 }
@@ -176,8 +192,10 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
             open: async () => pages
           }
         }
-        await warnOfServers(shards)
-        return await withDatasetOfShards(shards, range, pin, async ({ open }) => use(await open(flags.db ?? 0)))
+        const convert = await conversionInShards(shards)
+        return await withDatasetOfShards(shards, range, pin, async ({ open }) =>
+          use(convert(await open(flags.db ?? 0)))
+        )
       }
     )
   }

@@ -176,9 +176,7 @@ test('HTTP and inline commands have the true times', { tags: 'long' }, async () 
   expect(await text(socket)).toBe(`:${times.key}\r\n+OK\r\n`)
 })
 
-test('with shards, a follower tells of it, and the export converts slots that have moved since', {
-  tags: 'long'
-}, async () => {
+test('with shards, a follower tells of it, and the export converts slots that have moved since', async () => {
   const site = await ServedShards.start({ a: 2, b: 1 })
   // The tag has the slot 15495.
   await leaveImportOpen(await connect(site.leader('a')), 'following', '{a}')
@@ -189,7 +187,8 @@ test('with shards, a follower tells of it, and the export converts slots that ha
   expect(await timesAt(wire, '{a}')).toEqual(trueTimes)
   expect((await run(['status', ...at(follower)])).stdout).toMatch(note)
   await site.move('a', 'b', [[8192, 16383]])
-  expect(await timesAt(await imported(await exported('all.rdb', ...at(follower))), '{a}')).toEqual(trueTimes)
+  for (const name of ['all.rdb', 'all.jsonl'])
+    expect(await timesAt(await imported(await exported(name, ...at(follower))), '{a}'), name).toEqual(trueTimes)
   expect((await detach(...at(follower))).code).toBe(0)
   expect(await timesAt(await connect(site.leader('b')), '{a}')).toEqual(trueTimes)
 })
