@@ -87,7 +87,8 @@ test('a running cluster turns TLS on and replaces its CA', async () => {
   await expect
     .poll(status)
     .toMatch(/Member 3 has a problem.*3-cert\.pem: the certificate is not signed by a trusted CA/)
-  const drain = () => varve(first, 'cluster', 'drain', '3', '--ca', at('new/ca.pem'))
+  // The command goes to the leader, which may be the third member with its old certificate.
+  const drain = () => varve(first, 'cluster', 'drain', '3', '--ca', at('both.pem'))
   expect((await drain()).stderr).toMatch(/Member 3 may be unable to return.*3-cert\.pem/)
   expect(await cluster.end(first, 'SIGTERM')).toBe(0)
   await cluster.restart(first)
