@@ -1,7 +1,7 @@
 // What a lifetime may cost. The bounds follow from docs/internals/compaction.md, and not from measurements.
 import type { Cell } from './cells.ts'
 import type { Figures } from './lifetime.ts'
-import { tightDisk } from './scale.ts'
+import { oldestCount, smallOptions, tightDisk } from './scale.ts'
 
 /** The size of the files over the live data. Each bound includes about a tenth for the log and the format of tables. */
 const filesMax = {
@@ -44,7 +44,12 @@ const scannedMax = {
    * The short scan may lie in the part that a survey has missed, where each key has an overwritten entry. It may also
    * pass some deletes that are too few to count as dense.
    */
-  oldest: 2.5
+  oldest: 2.5,
+  /**
+   * Sorted keys that are deleted have no overwritten entries, but their tombstones lie in one row before the oldest key.
+   * A table keeps such a row while it has less than one of them in 1 280 bytes.
+   */
+  oldestAfterDeletes: 1.5 + smallOptions.tableBytes / 1_280 / oldestCount
 } as const
 
 function boundsOf({ keys, removal, load, disk, variant }: Cell): Partial<Figures> {
@@ -55,6 +60,7 @@ function boundsOf({ keys, removal, load, disk, variant }: Cell): Partial<Figures
   const staysSorted = isSorted && isRemovedInOrder && variant !== 'index'
   const reclaims = load === 'bursts' || load === 'short' || disk !== 'ample'
   const sortedMax = disk === 'ample' ? writtenMax.sorted : writtenMax.sortedOnSmallDisk
+  const oldestMax = isSorted && removal === 'del' ? scannedMax.oldestAfterDeletes : scannedMax.oldest
   const isRested = load !== 'busy' && load !== 'batches'
   // The peak on a full disk is the disk itself, from before the removal.
   const peakFiles = isContiguous && disk !== 'full' ? filesMax.contiguous : filesMax.scattered
@@ -64,7 +70,7 @@ function boundsOf({ keys, removal, load, disk, variant }: Cell): Partial<Figures
     written: staysSorted ? sortedMax : reclaims ? writtenMax.reclaiming : writtenMax.busy,
     scanned: isRested ? scannedMax.rested : scannedMax.busy,
     // Dense deletes do not count at `close`.
-    ...(isRested && load !== 'short' && { scannedOldest: scannedMax.oldest }),
+    ...(isRested && load !== 'short' && { scannedOldest: oldestMax }),
     // A full disk may refuse puts for a while. It has to take as much data as a tight one of its size.
     ...(disk === 'full' ? { fullAt: tightDisk } : { refusals: 0 })
   }

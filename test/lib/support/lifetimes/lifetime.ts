@@ -12,7 +12,15 @@ import { removedCollections } from './collections.ts'
 import type { DataSet } from './data-set.ts'
 import { restMs, rhythms } from './loads.ts'
 import { deletedEntries, deletedRanges, expiringEntries, overwrittenEntries } from './plain-entries.ts'
-import { entryBytes, generationEntries, liveGenerations, periodSteps, serialsFrom, stepEntries } from './scale.ts'
+import {
+  entryBytes,
+  generationEntries,
+  liveGenerations,
+  oldestCount,
+  periodSteps,
+  serialsFrom,
+  stepEntries
+} from './scale.ts'
 import { Site } from './site.ts'
 import { isDiskFull } from './small-disk.ts'
 import { droppedSpaces } from './spaces.ts'
@@ -58,7 +66,6 @@ const dataSets: Record<Removal, (site: Site) => DataSet> = {
 const periodsOf = ({ disk }: Cell): number => (disk === 'full' ? 12 : 24)
 /** A disk counts as full when it has refused puts for this long, because a merge may still return some room. */
 const fullMs = 5_000
-const oldestCount = 100
 
 /** Puts stay refused, so the cell cannot go on. */
 class Stuck extends Error {}

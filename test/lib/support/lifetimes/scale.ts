@@ -15,6 +15,8 @@ export const generationEntries = periodSteps * stepEntries
 /** The live data has so many generations, so a period removes a sixteenth of it. */
 export const liveGenerations = 16
 export const dataBytes = liveGenerations * generationEntries * entryBytes
+/** The results of the short scan from the oldest end. */
+export const oldestCount = 100
 /** The size of a tight disk over the data. */
 export const tightDisk = 1.5
 
