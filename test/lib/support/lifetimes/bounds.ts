@@ -47,7 +47,8 @@ const scannedMax = {
   oldest: 2.5,
   /**
    * Sorted keys that are deleted have no overwritten entries, but their tombstones lie in one row before the oldest key.
-   * A table keeps such a row while it has less than one of them in 1 280 bytes.
+   * A table keeps such a row while it has less than one of them in 1 280 bytes. The row comes on top of the 1.5 of
+   * `rested`, which includes the hidden entries that a survey has missed.
    */
   oldestAfterDeletes: 1.5 + smallOptions.tableBytes / 1_280 / oldestCount
 } as const
