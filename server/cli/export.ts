@@ -133,7 +133,7 @@ async function warnOfServers(servers: readonly { readonly wire: Wire }[]): Promi
   return warnOfImport(await importPhasesOf(servers), 'export')
 }
 
-/** Warns of a directory, and converts the times of its open import. A server converts them by itself. */
+/** Warns of a directory, and converts the times of its open import. A server without shards converts them by itself. */
 async function conversionIn(db: Database<Buffer, Buffer>): Promise<Conversion> {
   if (db.stats().encryption.isEncrypted) say(plainNote)
   return conversionFor(warnOfImport([await importPhaseIn(db)], 'export'))

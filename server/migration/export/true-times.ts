@@ -1,5 +1,5 @@
 // Gives the entries of an export their true expiry times while an import is open, which has shifted the stored ones.
-// A true time is never in the range of shifted ones, so it does no harm that a shard has converted its own.
+// A converted time is never in the range of shifted ones, so it does no harm that a shard has converted its own.
 import type { HashField } from '../../../lib/internal/collections.ts'
 import { releasedTime } from '../../core/store/import-record.ts'
 import { shiftedFields } from '../../core/store/true-times.ts'

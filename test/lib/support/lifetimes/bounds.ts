@@ -44,14 +44,15 @@ const scannedMax = {
    * The short scan may lie in the part that a survey has missed, where each key has an overwritten entry. It may also
    * pass some deletes that are too few to count as dense.
    */
-  oldest: 2.5,
-  /**
-   * Sorted keys that are deleted have no overwritten entries, but their tombstones lie in one row before the oldest key.
-   * A table keeps such a row while it has less than one of them in 1 280 bytes. The row comes on top of the 1.5 of
-   * `rested`, which includes the hidden entries that a survey has missed.
-   */
-  oldestAfterDeletes: 1.5 + smallOptions.tableBytes / 1_280 / oldestCount
+  oldest: 2.5
 } as const
+
+/**
+ * Sorted keys that are deleted have no overwritten entries, but their tombstones lie in one row before the oldest key.
+ * A table keeps such a row while it has less than one of them in 1 280 bytes. The row comes on top of `rested`, which
+ * includes the hidden entries that a survey has missed.
+ */
+const scannedAfterDeletesMax = scannedMax.rested + smallOptions.tableBytes / 1_280 / oldestCount
 
 function boundsOf({ keys, removal, load, disk, variant }: Cell): Partial<Figures> {
   const isSorted = keys === 'rising' || keys === 'falling'
@@ -61,7 +62,7 @@ function boundsOf({ keys, removal, load, disk, variant }: Cell): Partial<Figures
   const staysSorted = isSorted && isRemovedInOrder && variant !== 'index'
   const reclaims = load === 'bursts' || load === 'short' || disk !== 'ample'
   const sortedMax = disk === 'ample' ? writtenMax.sorted : writtenMax.sortedOnSmallDisk
-  const oldestMax = isSorted && removal === 'del' ? scannedMax.oldestAfterDeletes : scannedMax.oldest
+  const oldestMax = isSorted && removal === 'del' ? scannedAfterDeletesMax : scannedMax.oldest
   const isRested = load !== 'busy' && load !== 'batches'
   // The peak on a full disk is the disk itself, from before the removal.
   const peakFiles = isContiguous && disk !== 'full' ? filesMax.contiguous : filesMax.scattered
