@@ -9,6 +9,7 @@ import { decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
 import { utf8Of } from '../../bytes/text.ts'
 import type { Definition } from '../model/definition.ts'
 import { type Document, type HashDocument, jsonOf } from '../model/document.ts'
+import type { Terms } from '../model/term-set.ts'
 import { fetched, type QueryReader } from '../query/reader.ts'
 
 export type Decoded = [key: unknown, value: unknown]
@@ -60,7 +61,7 @@ export class ReadEntry implements Document {
   }
 
   /** Returns the terms of an index by function; undefined if it has other encodings, or if decoding fails. */
-  termsByFunction(definition: Definition): ReadonlySet<string> | undefined {
+  termsByFunction(definition: Definition): Terms | undefined {
     const { keyEncoding, valueEncoding } = definition.encodings
     const isAlike = valueEncoding === this.#encodings.valueEncoding && keyEncoding === this.#encodings.keyEncoding
     const decoded = isAlike ? this.#decodedIfFitting() : undefined

@@ -36,6 +36,7 @@ import { type Document, documentOf, type HashDocument, type IndexSource, ValueDo
 import { markKey } from '../model/records.ts'
 import { beyond, contains, isEmpty, type Span } from '../model/spans.ts'
 import { primaryOf, type StoredIndex } from '../model/stored-index.ts'
+import type { Terms } from '../model/term-set.ts'
 import type { Condition } from '../query/query.ts'
 import {
   awaited,
@@ -346,7 +347,7 @@ export class LocalReader implements QueryReader {
     return entry
   }
 
-  termsOf(document: Document, { index, attribute }: Condition): ReadonlySet<string> {
+  termsOf(document: Document, { index, attribute }: Condition): Terms {
     const { definition } = index
     if (!definition.covers(document)) return noTerms
     return (definition.keysOf && (document as ReadEntry).termsByFunction(definition)) ?? attribute.termsOf(document)

@@ -9,6 +9,7 @@ import { type Document, ValueDocument } from '../model/document.ts'
 import { DocumentTooLarge } from '../model/heap-bound.ts'
 import { beyond, everything, type Span } from '../model/spans.ts'
 import { indexedTermsOf, isBacked } from '../model/stored-index.ts'
+import type { Terms } from '../model/term-set.ts'
 import { entriesOfDocument, isStored } from '../write/entries.ts'
 import { visitedDocument, workOn } from '../write/work.ts'
 import type { LiveIndex } from './live-index.ts'
@@ -23,7 +24,7 @@ const documentEntriesMax = 1_000
 const bytesMax = 1 << 20
 
 /** The last sample of each index, because a program may declare it for each lookup. It shrinks with each use. */
-const keptSamples = new WeakMap<LiveIndex, { document: Document; terms: ReadonlySet<string> }[]>()
+const keptSamples = new WeakMap<LiveIndex, { document: Document; terms: Terms }[]>()
 
 /** Whether the index has the terms of the sampled entries, and with `isOrphanFree` only those. */
 export const agreesWithIndex = (live: LiveIndex, isOrphanFree: boolean): boolean =>
@@ -56,7 +57,7 @@ function compareWithIndex(live: LiveIndex, isOrphanFree: boolean): boolean {
   })
 }
 
-const termsOf = ({ attributes }: Definition, document: Document): ReadonlySet<string> =>
+const termsOf = ({ attributes }: Definition, document: Document): Terms =>
   indexedTermsOf(attributes[0] as Attribute, document)
 
 /** Whether another function gives the sampled entries the same terms as that of the index. */

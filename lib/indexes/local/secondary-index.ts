@@ -25,6 +25,7 @@ import { hasNull, nullLookupText } from '../model/nulls.ts'
 import { asciiTermOf, termBytesOf } from '../model/spans.ts'
 import { keptLength, mayMeetStandIn } from '../model/stand-ins.ts'
 import { isKeyedByTerm } from '../model/stored-index.ts'
+import type { Terms } from '../model/term-set.ts'
 import type { IndexKey, IndexRange, IndexReadOptions, IndexVerification } from '../model/types.ts'
 import { ExactScan } from '../query/exact-scan.ts'
 import { mayLack } from '../query/lacked.ts'
@@ -373,7 +374,7 @@ function documentWith(
   return document !== undefined && termsOf(reader, document, condition).has(term) ? document : undefined
 }
 
-const termsOf = (reader: LocalReader, document: Document, condition: Condition): ReadonlySet<string> =>
+const termsOf = (reader: LocalReader, document: Document, condition: Condition): Terms =>
   condition.exactTermsIn(document, reader.termsOf(document, condition))
 
 /** Returns the entries that a transaction has put, once for each accepted term, in the reverse order of the read. */

@@ -4,6 +4,7 @@ import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import type { Document } from './document.ts'
 import type { Span } from './spans.ts'
+import type { Terms } from './term-set.ts'
 import type { VectorOptions } from './vector.ts'
 
 /** An attribute of an index. Its functions may throw a CacheMiss. REQUIRES: the index covers the document. */
@@ -12,13 +13,13 @@ export interface Attribute {
   /** The first bytes of each term. It is empty for the first attribute of an index that is no schema. */
   readonly prefix: string
   /** Returns the terms of a document. For a vector, the only term is the prefix. */
-  termsOf(document: Document): ReadonlySet<string>
+  termsOf(document: Document): Terms
   /** Set if `termsOf` may take long. */
   readonly sliced?: {
     /** Estimates the work of `termsOf` that does not show in the number of terms. */
     unitsOf(document: Document): number
     /** `termsOf` in slices. It reads nothing that `unitsOf` has not read. */
-    termsOf(document: Document, counter: WorkCounter): Steps<ReadonlySet<string>>
+    termsOf(document: Document, counter: WorkCounter): Steps<Terms>
   }
   /** Returns the index keys with a bigint for each long integer, if the attribute keeps their digits (exact-terms.ts). */
   readonly exactKeysOf?: ((document: Document) => readonly unknown[]) | undefined
@@ -42,7 +43,7 @@ export interface Coverage {
   covers(document: Document): boolean
 }
 
-export const noTerms: ReadonlySet<string> = new Set()
+export const noTerms: Terms = new Set()
 
 /** From this estimate on, the work on an attribute is done in slices. */
 export const longUnits = 512
@@ -52,7 +53,7 @@ export function termsInSteps(
   { sliced }: Attribute,
   document: Document,
   counter: WorkCounter
-): Steps<ReadonlySet<string>> | undefined {
+): Steps<Terms> | undefined {
   const units = sliced?.unitsOf(document) ?? 0
   if (units >= longUnits) return sliced?.termsOf(document, counter)
   if (units > 0) counter.spend(units)

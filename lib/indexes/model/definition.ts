@@ -36,6 +36,7 @@ import { checkTermCount, DocumentTooLarge } from './heap-bound.ts'
 import { expiringTerm, hasNull, isNullTerm, type NullColumns, storedNullsOf } from './nulls.ts'
 import { contains, everything, type Span, termOf } from './spans.ts'
 import { flagOf, flagPrefix, storableKeyOf } from './stand-ins.ts'
+import { TermSet, type Terms } from './term-set.ts'
 import type { IndexFields, IndexKeys, IndexOptions } from './types.ts'
 
 export type KeysOf = (value: unknown, key: unknown) => IndexKeys
@@ -76,7 +77,7 @@ export class Definition implements Coverage {
   readonly #schema: Coverage | undefined
   readonly #withNulls = new Map<NullColumns, Attribute>()
   /** The last index key that was a single string or number, with its terms. Neighbouring entries of an index often share it. */
-  #last: { readonly key: unknown; readonly primaryBytes: number; readonly terms: ReadonlySet<string> } | undefined
+  #last: { readonly key: unknown; readonly primaryBytes: number; readonly terms: Terms } | undefined
 
   /** Returns the definition of a declaration. It throws if a declaration by field is not valid. */
   static of(name: string, declaration: Declaration, onProgress?: IndexOptions['onProgress']): Definition {
@@ -197,7 +198,7 @@ export class Definition implements Coverage {
   }
 
   /** Returns the terms of a value that was decoded with `encodings`. REQUIRES: this is an index by function. */
-  termsOfDecoded(primary: string, value: unknown, key: unknown): ReadonlySet<string> {
+  termsOfDecoded(primary: string, value: unknown, key: unknown): Terms {
     try {
       return this.#termsOf(primary, listOf((this.keysOf as KeysOf)(value, key)))
     } catch (error) {
@@ -214,7 +215,7 @@ export class Definition implements Coverage {
   }
 
   #attributeOf(source: KeySource): Attribute {
-    const termsOf = (document: Document): ReadonlySet<string> => {
+    const termsOf = (document: Document): Terms => {
       try {
         return this.#termsOf(document.key, source.keysOf(document))
       } catch (error) {
@@ -245,8 +246,8 @@ export class Definition implements Coverage {
     return document.kind === 'hash' && isOfRead(error) ? error : this.#refusal(document.key, error)
   }
 
-  *#termsInSteps(source: KeySource, document: Document, counter: WorkCounter): Steps<ReadonlySet<string>> {
-    const terms = new Set<string>()
+  *#termsInSteps(source: KeySource, document: Document, counter: WorkCounter): Steps<Terms> {
+    const terms = new TermSet()
     let keys: readonly unknown[] | undefined
     // Only a JSON value is parsed once for all indexes.
     counter.spend(document.size >>> (document.kind === 'hash' || this.keysOf !== undefined ? 6 : 10))
@@ -268,12 +269,12 @@ export class Definition implements Coverage {
     }
   }
 
-  #termsOf(primary: string, keys: readonly unknown[]): ReadonlySet<string> {
+  #termsOf(primary: string, keys: readonly unknown[]): Terms {
     if (keys.length === 0) return noTerms
     const only = keys.length === 1 ? keys[0] : undefined
     const last = this.#last
     if (last !== undefined && only === last.key && primary.length <= last.primaryBytes) return last.terms
-    const terms = new Set<string>()
+    const terms = new TermSet()
     let length = 0
     for (const one of keys) length = this.#addTerm(terms, length, primary, one)
     if (terms.has(flagPrefix)) return this.#withFlag(primary, terms)
@@ -283,7 +284,7 @@ export class Definition implements Coverage {
   }
 
   /** Replaces `flagPrefix`, by which `#addTerm` has noted a stand-in, with the flag of the document. */
-  #withFlag(primary: string, terms: Set<string>): ReadonlySet<string> {
+  #withFlag(primary: string, terms: TermSet): Terms {
     terms.delete(flagPrefix)
     const flag = flagOf(primary, terms)
     if (flag.length > this.roomFor(primary)) refuseKey(null)
@@ -291,7 +292,7 @@ export class Definition implements Coverage {
   }
 
   /** `length` is that of all terms together. Returns the new length. */
-  #addTerm(terms: Set<string>, length: number, primary: string, key: unknown): number {
+  #addTerm(terms: TermSet, length: number, primary: string, key: unknown): number {
     if (key === undefined || (key === null && this.fields === undefined)) return length
     const roomBytes = this.roomFor(primary, key)
     let term = termWithin(key, roomBytes)

@@ -8,6 +8,7 @@ import { decodeOrdered } from '../../bytes/ordered.ts'
 import type { Attribute } from './attribute.ts'
 import type { Document } from './document.ts'
 import { behind, depthMax, type Span, type TermCoder, termBytesOf, termOf, termPrefixOf } from './spans.ts'
+import type { Terms } from './term-set.ts'
 
 const tags = { number: 0x30, string: 0x40, bytes: 0x50, array: 0x60 } as const
 const arrayTag = '\x60'
@@ -83,11 +84,7 @@ export const isShared = (attribute: Attribute, term: string): boolean =>
   attribute.exactKeysOf !== undefined && longFloatEnd(term) >= 0
 
 /** Returns the exact terms of a document whose stored terms are given. It may throw a CacheMiss. */
-export function exactTermsOf(
-  attribute: Attribute,
-  document: Document,
-  stored: ReadonlySet<string>
-): ReadonlySet<string> {
+export function exactTermsOf(attribute: Attribute, document: Document, stored: Terms): Terms {
   if (attribute.exactKeysOf === undefined) return stored
   for (const term of stored)
     if (longFloatEnd(term) >= 0) return new Set(attribute.exactKeysOf(document).map(exactTermOf))

@@ -20,6 +20,7 @@ import { bytesOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import { rounded } from './exact-terms.ts'
 import { depthMax, termOf } from './spans.ts'
+import type { Terms } from './term-set.ts'
 
 type Text = string | Uint8Array
 
@@ -70,7 +71,7 @@ export function storableKeyOf(key: unknown, roomBytes: number): unknown {
 }
 
 /** It depends on the other terms, so a later write of the same string does not replace a flag that is left behind. */
-export function flagOf(primary: string, terms: ReadonlySet<string>): string {
+export function flagOf(primary: string, terms: Terms): string {
   const parts = [bytesOf(`${terms.size} ${primary}`)]
   for (const term of terms) if (parts.push(bytesOf(term)) > flaggedTermsMax) break
   return flagPrefix + termOf(digestOf(parts))

@@ -11,6 +11,7 @@ import { exactTermsOf, isShared, leadingTermOf, storedTermOf } from './exact-ter
 import { DocumentTooLarge } from './heap-bound.ts'
 import type { IndexRecord, Progress } from './records.ts'
 import { flagPrefix } from './stand-ins.ts'
+import type { Terms } from './term-set.ts'
 
 export interface StoredIndex {
   readonly record: IndexRecord
@@ -76,13 +77,12 @@ export const coveredBy = (definition: Definition, document: Document | undefined
   document !== undefined && definition.covers(document) ? document : undefined
 
 /** An empty set in place of the terms of a document too large for this heap. Another process may have indexed it. */
-export const unknownTerms: ReadonlySet<string> = new Set()
+export const unknownTerms: Terms = new Set()
 
-export const mayInclude = (terms: ReadonlySet<string>, term: string): boolean =>
-  terms === unknownTerms || terms.has(term)
+export const mayInclude = (terms: Terms, term: string): boolean => terms === unknownTerms || terms.has(term)
 
 /** Returns the terms of a stored document: `unknownTerms` if it is too large, and none after any other refusal. */
-export function indexedTermsOf(attribute: Attribute, document: Document | undefined): ReadonlySet<string> {
+export function indexedTermsOf(attribute: Attribute, document: Document | undefined): Terms {
   try {
     return document === undefined ? noTerms : attribute.termsOf(document)
   } catch (error) {
@@ -90,7 +90,7 @@ export function indexedTermsOf(attribute: Attribute, document: Document | undefi
   }
 }
 
-function termsAfter(error: unknown): ReadonlySet<string> {
+function termsAfter(error: unknown): Terms {
   if (error instanceof DocumentTooLarge) return unknownTerms
   if (isRefusal(error)) return noTerms
   throw error
@@ -101,7 +101,7 @@ export function indexedTermsInSteps(
   attribute: Attribute,
   document: Document | undefined,
   counter: WorkCounter
-): Steps<ReadonlySet<string>> | undefined {
+): Steps<Terms> | undefined {
   try {
     const steps = document && termsInSteps(attribute, document, counter)
     return steps && withoutRefusal(steps)
@@ -111,7 +111,7 @@ export function indexedTermsInSteps(
   }
 }
 
-function* withoutRefusal(steps: Steps<ReadonlySet<string>>): Steps<ReadonlySet<string>> {
+function* withoutRefusal(steps: Steps<Terms>): Steps<Terms> {
   try {
     return yield* steps
   } catch (error) {
@@ -120,11 +120,7 @@ function* withoutRefusal(steps: Steps<ReadonlySet<string>>): Steps<ReadonlySet<s
 }
 
 /** `indexedTermsOf` that counts its work, but does not pause. */
-export function countedTermsOf(
-  attribute: Attribute,
-  document: Document | undefined,
-  counter: WorkCounter
-): ReadonlySet<string> {
+export function countedTermsOf(attribute: Attribute, document: Document | undefined, counter: WorkCounter): Terms {
   const steps = indexedTermsInSteps(attribute, document, counter)
   return steps === undefined ? indexedTermsOf(attribute, document) : atOnce(steps)
 }
@@ -135,7 +131,7 @@ export function termsBeside(
   document: Document | undefined,
   term: string,
   counter: WorkCounter = unsliced
-): ReadonlySet<string> {
+): Terms {
   const attribute = definition.attributeAt(term)
   return attribute === undefined ? noTerms : countedTermsOf(attribute, coveredBy(definition, document), counter)
 }

@@ -7,6 +7,7 @@ import type { CacheMiss, Steps } from '../../base/source.ts'
 import { type Attribute, longUnits, noTerms } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
 import { indexedTermsInSteps, unknownTerms } from '../model/stored-index.ts'
+import type { Terms } from '../model/term-set.ts'
 import { retried } from '../write/slices.ts'
 import type { Condition, Test } from './query.ts'
 import type { QueryReader } from './reader.ts'
@@ -27,7 +28,7 @@ export class LongTest implements WorkCounter {
   readonly #reader: QueryReader
   readonly #document: Document
   readonly #verdicts = new Map<object, unknown>()
-  readonly #terms = new Map<Attribute, ReadonlySet<string>>()
+  readonly #terms = new Map<Attribute, Terms>()
   #keptTerms = 0
 
   constructor(reader: QueryReader, document: Document) {
@@ -45,8 +46,8 @@ export class LongTest implements WorkCounter {
   }
 
   /** REQUIRES: it is called by the `decide` of the condition. */
-  termsOf({ attribute }: Condition): ReadonlySet<string> {
-    return this.#terms.get(attribute) as ReadonlySet<string>
+  termsOf({ attribute }: Condition): Terms {
+    return this.#terms.get(attribute) as Terms
   }
 
   passes(test: Test): boolean {
@@ -84,7 +85,7 @@ export class LongTest implements WorkCounter {
     return verdict
   }
 
-  *#load(condition: Condition): Steps<ReadonlySet<string>> {
+  *#load(condition: Condition): Steps<Terms> {
     const { index, attribute } = condition
     const document = this.#document
     if (this.#keptTerms > keptTermsMax) {

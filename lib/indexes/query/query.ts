@@ -33,6 +33,7 @@ import {
 } from '../model/spans.ts'
 import { storableKeyOf } from '../model/stand-ins.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
+import type { Terms } from '../model/term-set.ts'
 import type { Explanation, IndexFields, IndexRange } from '../model/types.ts'
 import { CheckedRange, needsCheck, wholeTerms } from './checked-range.ts'
 import { askedNullsOf, checkBounds, fieldSpansOf, nullColumnsIn, nullColumnsOf } from './field-ranges.ts'
@@ -140,7 +141,7 @@ export class Condition {
   }
 
   /** Returns the exact terms of a document whose stored terms are given. It may throw a CacheMiss. */
-  exactTermsIn(document: Document, stored: ReadonlySet<string>): ReadonlySet<string> {
+  exactTermsIn(document: Document, stored: Terms): Terms {
     const { attribute } = this
     const { definition } = this.index
     if (this.#askedNulls > 0 && stored.size > 0 && definition.hasOtherValue(document, this.#askedNulls)) return noTerms

@@ -18,6 +18,7 @@ import { countRanges } from '../../engine/write/workspace/counting.ts'
 import { type Document, documentAt, type IndexSource, ValueDocument } from '../model/document.ts'
 import { beyond, type Span } from '../model/spans.ts'
 import { coveredBy, indexedTermsOf, mayHaveLostFlag, type StoredIndex, unknownTerms } from '../model/stored-index.ts'
+import type { Terms } from '../model/term-set.ts'
 import { costOf, rangeOf } from '../write/slices.ts'
 import type { Condition } from './query.ts'
 
@@ -83,7 +84,7 @@ export interface QueryReader {
   isOwn(key: string): boolean
   /** Returns the document at a key. This method and `termsOf` may throw a CacheMiss. */
   document(key: string, ahead?: Stored): Document | undefined
-  termsOf(document: Document, condition: Condition): ReadonlySet<string>
+  termsOf(document: Document, condition: Condition): Terms
   /** `Source.writtenKeys`. If it has to ask the owner of the database, it waits no longer than `waitMs`. */
   writtenKeys(after: LogMark | undefined, waitMs: number): Steps<WrittenKeys | undefined>
   /** Tells a transaction that the reads so far belong to a plan that is given up. */
@@ -248,7 +249,7 @@ class SourceReader implements QueryReader {
     return document
   }
 
-  termsOf(document: Document, { index, attribute }: Condition): ReadonlySet<string> {
+  termsOf(document: Document, { index, attribute }: Condition): Terms {
     const terms = indexedTermsOf(attribute, coveredBy(index.definition, document))
     // A complete index has accepted the document, so the query fails instead of leaving it out.
     return terms === unknownTerms && index.isComplete ? attribute.termsOf(document) : terms

@@ -6,6 +6,7 @@ import { type Attribute, longUnits } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
 import { storedTermOf } from '../model/exact-terms.ts'
 import { beyond, contains, everything, intersection, type Span } from '../model/spans.ts'
+import type { Terms } from '../model/term-set.ts'
 import { LongTest, Pause } from './long-test.ts'
 import {
   Condition,
@@ -72,7 +73,7 @@ export class Selection {
    */
   settledBytes = 0
   /** A cache of the terms of the document under test, because a tree may have many conditions on one attribute. */
-  readonly #terms: Map<Attribute, ReadonlySet<string>> | undefined
+  readonly #terms: Map<Attribute, Terms> | undefined
   #units = 0
   /** Set once the test of the document has turned out to take long. */
   #long: LongTest | undefined
@@ -228,7 +229,7 @@ export class Selection {
     return this.#long
   }
 
-  #termsOf(condition: Condition, document: Document): ReadonlySet<string> {
+  #termsOf(condition: Condition, document: Document): Terms {
     const stored = this.#storedTermsOf(condition, document)
     if (!condition.isRounded && condition !== this.order) return stored
     const exact = condition.exactTermsIn(document, stored)
@@ -236,7 +237,7 @@ export class Selection {
     return exact
   }
 
-  #storedTermsOf(condition: Condition, document: Document): ReadonlySet<string> {
+  #storedTermsOf(condition: Condition, document: Document): Terms {
     let terms = this.#long?.termsOf(condition) ?? this.#terms?.get(condition.attribute)
     if (terms !== undefined) return terms
     terms = this.reader.termsOf(document, condition)

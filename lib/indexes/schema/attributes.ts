@@ -12,6 +12,7 @@ import type { Document } from '../model/document.ts'
 import { checkTermCount, checkTextLength, checkValueCount, DocumentTooLarge } from '../model/heap-bound.ts'
 import { parseLongJson } from '../model/long-json.ts'
 import { behind, type Span, termOf } from '../model/spans.ts'
+import { TermSet } from '../model/term-set.ts'
 import { problemOfVector, vectorOfBytes, vectorOfJson } from '../model/vector.ts'
 import { caseFolded } from './case-folding.ts'
 import { type Piece, piecesOf } from './pieces.ts'
@@ -237,18 +238,17 @@ export class CompiledField {
     isWhole = false
   ): Attribute {
     const marksSeveral = this.declared.type === 'NUMERIC'
-    const add = (terms: Set<string>, document: Document, values: readonly unknown[]): Set<string> => {
+    const add = (terms: TermSet, document: Document, values: readonly unknown[]): TermSet => {
       for (const key of keysIn(values)) {
         terms.add(prefix + termOf(typeof key === 'string' ? indexKeyOfText(key) : key))
         checkTermCount(document.key, terms.size)
       }
       return terms
     }
-    const marked = (terms: Set<string>): Set<string> =>
-      marksSeveral && terms.size > 1 ? terms.add(`${prefix}\xff`) : terms
+    const marked = (terms: TermSet): TermSet => (marksSeveral && terms.size > 1 ? terms.add(`${prefix}\xff`) : terms)
     const field = this
-    function* inSteps(document: Document, counter: WorkCounter): Steps<Set<string>> {
-      const terms = new Set<string>()
+    function* inSteps(document: Document, counter: WorkCounter): Steps<TermSet> {
+      const terms = new TermSet()
       if (isWhole) {
         add(terms, document, yield* field.#valuesInSteps(document, counter))
         counter.spend(field.unitsOf(document) >>> 2)
@@ -264,7 +264,7 @@ export class CompiledField {
     return {
       name: this.declared.name,
       prefix,
-      termsOf: (document) => marked(add(new Set(), document, this.valuesOf(document))),
+      termsOf: (document) => marked(add(new TermSet(), document, this.valuesOf(document))),
       sliced: { unitsOf: (document) => this.unitsOf(document), termsOf: inSteps },
       expiryOf: this.#expiryOf,
       ...(marksSeveral && { marksSeveral })

@@ -30,6 +30,7 @@ import {
   storedKeyBytesOf,
   unknownTerms
 } from '../model/stored-index.ts'
+import type { Terms } from '../model/term-set.ts'
 import { duplicateError, longNeighbourError, neighboursError, neighboursMax } from './duplicates.ts'
 import { asNeighbour, holderOf } from './entries.ts'
 import { checkFits } from './misfits.ts'
@@ -51,8 +52,8 @@ interface Change {
 /** The terms of one attribute before and after a change, and what the new index entries have besides. */
 interface Difference {
   readonly attribute: Attribute
-  readonly old: ReadonlySet<string>
-  readonly terms: ReadonlySet<string>
+  readonly old: Terms
+  readonly terms: Terms
   readonly value: Uint8Array
   readonly expiresAt: number | undefined
   /** Whether the entries of the terms that stay need no write. */
@@ -250,8 +251,8 @@ export class Derivation {
   *#updateLong(
     attribute: Attribute,
     change: Change,
-    oldSteps: Steps<ReadonlySet<string>> | undefined,
-    steps: Steps<ReadonlySet<string>> | undefined
+    oldSteps: Steps<Terms> | undefined,
+    steps: Steps<Terms> | undefined
   ): Steps<void> {
     const { before, after } = change
     const old = oldSteps === undefined ? indexedTermsOf(attribute, before) : yield* oldSteps
@@ -428,12 +429,7 @@ function* following(miss: CacheMiss, steps: Steps<void>): Steps<void> {
   yield* steps
 }
 
-function differenceOf(
-  attribute: Attribute,
-  change: Change,
-  old: ReadonlySet<string>,
-  terms: ReadonlySet<string>
-): Difference {
+function differenceOf(attribute: Attribute, change: Change, old: Terms, terms: Terms): Difference {
   const { before, after, keyBytes } = change
   if (old === unknownTerms) change.hasUnknownTerms = true
   if (after === undefined || terms.size === 0)

@@ -9,6 +9,7 @@ import { termsInSteps } from '../model/attribute.ts'
 import { isRefusal } from '../model/definition.ts'
 import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import { type StoredIndex, storedKeyBytesOf } from '../model/stored-index.ts'
+import type { Terms } from '../model/term-set.ts'
 import type { IndexEntry } from './entries.ts'
 import { DocumentCounter, entryUnitsOf, stepUnits } from './slices.ts'
 
@@ -103,7 +104,7 @@ export class DocumentBuild {
     const { definition } = this.#step.index
     const counter = this.#counter
     for (let attribute = definition.attributes[this.#position]; attribute !== undefined;) {
-      let terms: ReadonlySet<string>
+      let terms: Terms
       let value: Uint8Array
       let expiresAt: number | undefined
       try {

@@ -9,6 +9,7 @@ import { type Attribute, termsInSteps } from '../model/attribute.ts'
 import { isRefusal } from '../model/definition.ts'
 import type { Document, IndexSource } from '../model/document.ts'
 import { allowsNeighbours, neighbourKeyOf, type StoredIndex, storedKeyBytesOf } from '../model/stored-index.ts'
+import type { Terms } from '../model/term-set.ts'
 import { entryUnitsOf, retried } from './slices.ts'
 
 export interface IndexEntry {
@@ -67,7 +68,7 @@ export function* entriesOfTerms(
   index: StoredIndex,
   attribute: Attribute,
   document: Document,
-  terms: ReadonlySet<string>
+  terms: Terms
 ): Generator<IndexEntry, void> {
   if (terms.size === 0) return
   const primary = bytesOf(document.key)

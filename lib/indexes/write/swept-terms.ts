@@ -7,9 +7,8 @@ import type { Steps } from '../../base/source.ts'
 import { type Attribute, longUnits, noTerms } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
 import { coveredBy, indexedTermsInSteps, indexedTermsOf, type StoredIndex } from '../model/stored-index.ts'
+import type { Terms } from '../model/term-set.ts'
 import { costOf, DocumentCounter, stepUnits, termCost } from './slices.ts'
-
-type Terms = ReadonlySet<string>
 
 interface Computation {
   readonly name: string
