@@ -186,23 +186,29 @@ const photos = {
   }
 }
 
-const orderCount = sized(40_000, 100)
+const indexingStarts = 3
 
-/** @type {LibraryProgram} */
-const index = {
+/**
+ * `close` finishes a build that needs up to four seconds, and soon cancels one that needs over eight. Choose a count far
+ * from these times. Near them, the speed of the machine decides whether the index is built once or three times.
+ *
+ * @param {number} orderCount
+ * @returns {LibraryProgram}
+ */
+const indexing = (orderCount) => ({
   options: { valueEncoding: 'json' },
-  starts: 3,
+  starts: indexingStarts,
   prepare(db) {
     const order = makeOrders(random)
     return db.load(entries(orderCount, (i) => [keyOf(i), order()]))
   },
   async run(db, calls, start) {
     const bySku = db.index('sku', (order) => order.items.map(({ sku }) => sku))
-    const isLast = start === index.starts - 1
+    const isLast = start === indexingStarts - 1
     await calls.beside(heartbeatOf(db), () => (isLast ? bySku.ready : sleep(sized(200, 0))))
     if (isLast) assert.ok(await bySku.get((await db.get(keyOf(0))).items[0].sku))
   }
-}
+})
 
 /** @type {LibraryProgram} */
 const importing = {
@@ -251,4 +257,15 @@ const cold = {
 }
 
 /** @type {Record<string, LibraryProgram>} */
-export const libraryPrograms = { web, cron, quiet, jobs, photos, index, import: importing, cache, cold }
+export const libraryPrograms = {
+  web,
+  cron,
+  quiet,
+  jobs,
+  photos,
+  index: indexing(sized(12_000, 100)),
+  large_index: indexing(sized(240_000, 200)),
+  import: importing,
+  cache,
+  cold
+}
