@@ -22,7 +22,13 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
     const errors: unknown[] = []
     const urls = (): string[] => cluster.nodes.map(({ said }) => /(http:\S+\/)readyz/.exec(said)?.[1] ?? '')
     const shows = (selector: string, text: string | RegExp) =>
-      expect.poll(() => page.textContent(selector), patiently).toMatch(text)
+      expect.poll(() => textOf(selector), patiently).toMatch(text)
+
+    async function textOf(selector: string): Promise<string> {
+      const [text] = await page.locator(selector).allTextContents()
+      if (text !== undefined) return text
+      throw new Error(`${page.url()} has no ${selector}. It shows ${JSON.stringify(await page.innerText('body'))}.`)
+    }
 
     async function open(url: string, options: BrowserContextOptions = {}): Promise<void> {
       page = await browser.newPage(options)
@@ -162,6 +168,8 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       await press('ArrowRight')
       await shows('#keys .key', escaped)
       await press('ArrowDown', 'Enter')
+      await shows('#detail td', escaped)
+      await page.waitForURL(/key=/)
       await page.reload()
       for (const selector of ['#detail h2', '#detail td', '#detail td + td']) await shows(selector, escaped)
       await expectToFit('keys')
