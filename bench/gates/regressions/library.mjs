@@ -190,7 +190,7 @@ const indexingStarts = 3
 
 /**
  * `close` finishes a build that needs up to four seconds, and soon cancels one that needs over eight. Choose a count far
- * from these times. Near them, the speed of the machine decides whether the index is built once or three times.
+ * from these times. Near them, the speed of the machine decides how often the build starts and how long `close` waits.
  *
  * @param {number} orderCount
  * @returns {LibraryProgram}

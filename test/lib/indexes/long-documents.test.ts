@@ -73,7 +73,7 @@ test.each<[string, SchemaField, unknown]>([
   let [step, pauses] = [steps?.next(), 0]
   for (; step?.done === false; pauses++) step = steps?.next()
   expect(pauses).toBeGreaterThan(2)
-  expect(Array.from(step?.value as Set<string>)).toEqual([...attribute.termsOf(document)])
+  expect(Array.from(step?.value as Iterable<string>)).toEqual([...attribute.termsOf(document)])
 })
 
 test.each([0, 1, 1_000])('a build that pauses within a document is right if it is written %i times', async (writes) => {
