@@ -89,7 +89,7 @@ export const longOnly = `long/
  */
 export const longParts = {
   mutants: { tests: 'long/' },
-  lifetimes: { tests: 'lib/campaigns/lifetimes' },
+  lifetimes: { tests: 'lib/campaigns/lifetimes/' },
   'mixed-model': { tests: 'lib/campaigns/' },
   metamorphic: { tests: 'system/library/metamorphic' },
   library: { tests: 'lib/ native-binding/' },
@@ -172,7 +172,7 @@ export const releaseCheck = {
   /** These files take minutes, so they start before the others of their kind. */
   slow: `system/operations/alerts system/operations/archive system/project/benchmarks
     system/released/shards-upgrade system/library/metamorphic long/library-mutants long/production-mutants
-    lib/campaigns/lifetimes`,
+    lib/campaigns/lifetimes/`,
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
   alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/languages
     system/server/console-browser`,

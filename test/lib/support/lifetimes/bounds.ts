@@ -1,5 +1,5 @@
 // What a lifetime may cost. The bounds follow from docs/internals/compaction.md, and not from measurements.
-import type { Cell } from './cells.ts'
+import { type Cell, hasSortedKeys } from './cells.ts'
 import type { Figures } from './lifetime.ts'
 import { oldestCount, smallOptions, tightDisk } from './scale.ts'
 
@@ -54,8 +54,9 @@ const scannedMax = {
  */
 const scannedAfterDeletesMax = scannedMax.rested + smallOptions.tableBytes / 1_280 / oldestCount
 
-function boundsOf({ keys, removal, load, disk, variant }: Cell): Partial<Figures> {
-  const isSorted = keys === 'rising' || keys === 'falling'
+function boundsOf(cell: Cell): Partial<Figures> {
+  const { keys, removal, load, disk, variant } = cell
+  const isSorted = hasSortedKeys(cell)
   const isContiguous = removal === 'space' || (isSorted && ['del', 'range', 'ttl'].includes(removal))
   // Tables overlap if they have the tombstones of `del`, the keys of an index, or falling keys of rising spaces.
   const isRemovedInOrder = removal === 'range' || removal === 'ttl' || (removal === 'space' && keys === 'rising')

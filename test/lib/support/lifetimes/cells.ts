@@ -60,6 +60,8 @@ export const cells: readonly Cell[] = [
   ...dimensions.keys.map((keys) => cellOf({ keys, removal: 'range', load: 'batches', disk: 'ample', variant: 'index' }))
 ]
 
+export const hasSortedKeys = ({ keys }: Cell): boolean => keys === 'rising' || keys === 'falling'
+
 /** The names of the cells that CI runs. They have each value of each dimension, and each variant. */
 export const sample: readonly string[] = [
   // Writes never pause while old ranges or spaces are removed.

@@ -1,0 +1,23 @@
+// Lifetimes: programs that keep a constant amount of data, in all combinations of the order of their keys, their way to
+// remove entries, their load and their disk. The files, the bytes written and the work of scans have to stay in
+// proportion to the live data, and puts have to be accepted. This file has the cells with rising or falling keys.
+//
+// CI runs a sample, and the release check all cells. `-t` chooses cells by name, and `--silent=false` prints the figures
+// of those that pass:
+//
+//   VARVE_TAGGED=too npm test -- test/lib/campaigns/lifetimes/ -t rising-range-busy
+import { expect, test } from 'vitest'
+import { cells, dimensions, hasSortedKeys, sample, variants } from '../../support/lifetimes/cells.ts'
+import { useLifetimes } from '../../support/lifetimes/check.ts'
+
+const check = useLifetimes('lifetimes of sorted keys')
+
+test('the sample has each value of each dimension, and each variant', () => {
+  const sampled = cells.filter(({ name }) => sample.includes(name))
+  expect(sampled).toHaveLength(sample.length)
+  const values = new Set(sampled.flatMap(({ name }) => name.split('-')))
+  expect(values).toEqual(new Set([...Object.values(dimensions).flat(), 'batches', ...variants]))
+})
+
+for (const cell of cells.filter(hasSortedKeys))
+  test(cell.name, sample.includes(cell.name) ? {} : { tags: 'long' }, () => check(cell))

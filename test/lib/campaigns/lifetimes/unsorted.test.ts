@@ -1,0 +1,9 @@
+// The lifetimes (sorted.test.ts) whose keys are random, or have several prefixes.
+import { test } from 'vitest'
+import { cells, hasSortedKeys, sample } from '../../support/lifetimes/cells.ts'
+import { useLifetimes } from '../../support/lifetimes/check.ts'
+
+const check = useLifetimes('lifetimes of unsorted keys')
+
+for (const cell of cells.filter((one) => !hasSortedKeys(one)))
+  test(cell.name, sample.includes(cell.name) ? {} : { tags: 'long' }, () => check(cell))
