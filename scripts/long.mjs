@@ -7,7 +7,7 @@
 //   npm run test:long -- --list                only prints the parts; with --json, their names
 //   VARVE_SEED=7 npm run test:long             the same run again
 //
-//   npm run test:long -- --release             the release check, which takes an hour and resumes after an interruption
+//   npm run test:long -- --release             the release check, which takes at least an hour and resumes after an interruption
 //   npm run test:long -- --release docker      only its steps whose name contains one of the words
 //   npm run test:long -- --release --list      only prints its steps; takes --json
 //   npm run test:long -- --release --status    only says whether this commit has passed it; takes --json

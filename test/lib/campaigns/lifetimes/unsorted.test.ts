@@ -1,4 +1,4 @@
-// The lifetimes (sorted.test.ts) whose keys are random, or have several prefixes.
+// This file has the cells whose keys are random or have several prefixes. sorted.test.ts explains the lifetimes.
 import { test } from 'vitest'
 import { cells, hasSortedKeys, sample } from '../../support/lifetimes/cells.ts'
 import { useLifetimes } from '../../support/lifetimes/check.ts'
