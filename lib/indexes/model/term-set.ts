@@ -8,7 +8,7 @@ export interface Terms extends Iterable<string> {
   has(term: string): boolean
 }
 
-/** With more terms, searching the array costs more than a Set. */
+/** More terms go into a Set, because a search of the array takes linear time. */
 const listedMax = 32
 
 export class TermSet implements Terms {

@@ -1,4 +1,4 @@
-// This file has the cells whose keys are random or have several prefixes. sorted.test.ts explains the lifetimes.
+// The cells with random keys, and those with several prefixes. For the method, see sorted.test.ts.
 import { test } from 'vitest'
 import { cells, hasSortedKeys, sample } from '../../support/lifetimes/cells.ts'
 import { useLifetimes } from '../../support/lifetimes/check.ts'
