@@ -20,7 +20,7 @@ export const features = {
   /** Two integers in a unique index that round to the same float. */
   neighbours: { format: 5, clusterVersion: 6 },
 
-  // The last release lacks these, so a cluster refuses them until its upgrade is finalized.
+  // A cluster of version 7 refuses these until its upgrade is finalized.
   /** Index entries for null and absent fields. */
   storedNulls: { format: 6, clusterVersion: 8 },
   /** Users that may write or administer without the roles before that. */

@@ -84,6 +84,14 @@ export const releases = [
     clusterVersion: 7,
     tools: [...withRolldown, '@jridgewell/sourcemap-codec'],
     steps: ['vendor', 'addon', 'modules']
+  },
+  {
+    version: '0.9.0',
+    commit: '1b9da5029d15e70708919a0c8a2a0346093a642b',
+    format: 6,
+    clusterVersion: 8,
+    tools: [...withRolldown, '@jridgewell/sourcemap-codec'],
+    steps: ['vendor', 'addon', 'modules']
   }
 ]
 

@@ -5,6 +5,7 @@ import { jsonOf, type LogObjectHeader } from '../../../lib/backup/archive/log/lo
 import { allowedFormat, dataFormatOf } from '../../../lib/base/data-format.ts'
 import { type Feature, features, newestClusterVersion, newestFormat, supports } from '../../../lib/base/features.ts'
 import { lastRelease } from '../../../scripts/support/releases.mjs'
+import { oldestServedVersion } from '../../../server/base/peers/served-version.ts'
 import { ownVersions, versionIn } from '../../../server/cluster/transport/handshake.ts'
 
 const all: readonly Feature[] = Object.values(features)
@@ -64,7 +65,7 @@ describe('the manual', () => {
   type Name = keyof typeof features
   const names = Object.keys(features) as Name[]
 
-  /** The words for each feature in versions.md if the last release lacks it, and in files.md if it needs a format. */
+  /** The words for each feature in versions.md if a serving cluster can lack it, and in files.md if it needs a format. */
   const words: Record<Name, { readonly turnedOn?: string; readonly stored?: string }> = {
     valueFilesAndCompression: { stored: 'value files and compressed blocks' },
     collections: { stored: 'collections' },
@@ -76,10 +77,10 @@ describe('the manual', () => {
     partialRoles: { turnedOn: '`+@write` without `+@read`' }
   }
 
-  test('versions.md lists each feature that the last release lacks, with the cluster version that turns it on', () => {
+  test('versions.md lists each feature that a serving cluster can lack, with the cluster version that turns it on', () => {
     const rows = rowsOf('start/versions.md', '| cluster version |')
-    expect(numbersOf(rows)).toEqual(range(lastRelease.clusterVersion + 1, newestClusterVersion).reverse())
-    for (const name of names.filter((one) => features[one].clusterVersion > lastRelease.clusterVersion))
+    expect(numbersOf(rows)).toEqual(range(oldestServedVersion + 1, newestClusterVersion).reverse())
+    for (const name of names.filter((one) => features[one].clusterVersion > oldestServedVersion))
       expect(numbersWith(rows, words[name].turnedOn ?? name), name).toEqual([features[name].clusterVersion])
   })
 

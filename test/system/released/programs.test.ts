@@ -13,15 +13,15 @@ const commands = [
   'api/cli.mjs',
   'api/server.mjs',
   'api/surface.mjs',
-  'api/readme.mjs 74eb58fd/manual.md',
+  'api/readme.mjs 1b9da502/manual.md',
   'format-2.mjs open',
   'format-3.mjs open',
   'format-4.mjs open',
   'format-5.mjs open',
-  '74eb58fd/data.mjs open'
+  '1b9da502/data.mjs open'
 ]
 /** CI opens the data of each format, and of the last release. The release check adds these. */
-const longCommands = ['4e6b5974/data.mjs open', '9c98f58a/data.mjs open']
+const longCommands = ['4e6b5974/data.mjs open', '9c98f58a/data.mjs open', '74eb58fd/data.mjs open']
 /** api/server.mjs expects a limit of 1 000 connections, which is the default with so few descriptors. */
 const withFewDescriptors = process.platform === 'linux' ? ['sh', '-c', 'ulimit -n 3400; exec "$@"', 'sh'] : []
 const sharedModules = ['api/checks.mjs', 'api/serving.mjs']
@@ -49,7 +49,7 @@ describe.runIf(skipUnless('released API', hasReleased, absent))('programs of the
 
   test('no program and no manual is left out', () => {
     const inFolder = (folder: string) => namesIn(folder, /\.(mjs|md)$/).map((name) => `${folder}/${name}`)
-    const paths = [...namesIn('.', /\.mjs$/), ...['api', '4e6b5974', '9c98f58a', '74eb58fd'].flatMap(inFolder)]
+    const paths = [...namesIn('.', /\.mjs$/), ...namesIn('.', /^(api|[0-9a-f]{8})$/).flatMap(inFolder)]
     const named = [...commands, ...longCommands]
       .flatMap((command) => command.split(' '))
       .filter((word) => word.includes('.'))

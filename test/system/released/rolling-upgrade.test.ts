@@ -19,7 +19,9 @@ import { lead } from './support/members.ts'
 import { ServedSamples, serveAlone } from './support/served-samples.ts'
 
 const finalized = { code: 0, stdout: `the cluster has version ${newestClusterVersion}\n` }
-const [own, earlier, unknown] = [`varve ${version()}`, 'varve 0.8.0 or earlier', 'release unknown']
+const [own, earlier] = [version(), lastRelease.version]
+/** Whether `finalize` raises the cluster version, after which no member can go back. */
+const isRaised = newestClusterVersion > lastRelease.clusterVersion
 const tooEarly = { code: 1, stderr: expect.stringContaining('2 runs an older varve') }
 
 /** A receiver writes the bytes of a table in parts of 2 MiB, so it has stored some of them after this many. */
@@ -85,9 +87,19 @@ test('a rolling upgrade from the last release loses no write, and can be taken b
     const status = async (...flags: string[]) =>
       (await varve(['cluster', 'status', '--port', String(asked.port), ...flags])).stdout
     const texts = async () => [...(await status()).matchAll(/online +(\S+(?: \S+)*)/g)].map(([, text]) => text)
-    await expect.poll(texts).toEqual(shown)
+    await expect.poll(texts).toEqual(shown.map((release) => `varve ${release}`))
     const { members } = JSON.parse(await status('--json')) as { members: { release?: string }[] }
-    expect(members.map(({ release }) => release)).toEqual(shown.map((text) => (text === own ? version() : undefined)))
+    expect(members.map(({ release }) => release)).toEqual(shown)
+  }
+  const expectNoWayBack = async (node: Node): Promise<void> => {
+    await expect(restart(node, released)).rejects.toThrow(new RegExp(`is of version ${newestClusterVersion}|has format`))
+    const kept = join(clusterScratch(), 'data')
+    renameSync(node.directory, kept)
+    await expect(cluster.restart(node, released)).rejects.toThrow('Upgrade varve on that node')
+    // The cluster has not replaced the member, which returns with its directory.
+    rmSync(node.directory, { recursive: true })
+    renameSync(kept, node.directory)
+    await cluster.restart(node)
   }
 
   try {
@@ -97,13 +109,13 @@ test('a rolling upgrade from the last release loses no write, and can be taken b
     await restart(first, program)
     for (const leader of [second, first]) await writeUnder(leader)
     await expectReleases(third, [own, earlier, own])
-    await expectReleases(second, [unknown, earlier, unknown])
+    await expectReleases(second, [own, earlier, own])
     // The leader and the follower that sends have different versions.
     await restart(third, released, { losesData: true })
     await expectReleases(first, [own, earlier, earlier])
     await lead(cluster, second)
     await restart(third, program, { losesData: true })
-    expect(await command('upgrade', 'finalize')).toMatchObject(tooEarly)
+    expect(await command('upgrade', 'finalize')).toMatchObject(isRaised ? tooEarly : finalized)
     await restart(second, program)
     await writeUnder(first)
     // Both are new, and the receiver is old. With it, the cluster begins to go back.
@@ -115,16 +127,7 @@ test('a rolling upgrade from the last release loses no write, and can be taken b
     expect(await command('upgrade', 'finalize')).toMatchObject(finalized)
     await writeUnder(second)
     await restart(first, program)
-    await expect(restart(third, released)).rejects.toThrow(
-      new RegExp(`is of version ${newestClusterVersion}|has format`)
-    )
-    const kept = join(clusterScratch(), 'data')
-    renameSync(third.directory, kept)
-    await expect(cluster.restart(third, released)).rejects.toThrow('Upgrade varve on that node')
-    // The cluster has not replaced the member, which returns with its directory.
-    rmSync(third.directory, { recursive: true })
-    renameSync(kept, third.directory)
-    await cluster.restart(third)
+    await (isRaised ? expectNoWayBack(third) : restart(third, released))
   } finally {
     ending.abort()
     await writing

@@ -1,9 +1,10 @@
 // A stopped cluster of each release starts whole in this version, on other ports, and raises its cluster version to
-// that of the last release. test/fixtures/members.mjs says what it holds.
+// the oldest that this version serves. test/fixtures/members.mjs says what it holds.
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { lastRelease, releaseOf, releases } from '../../../scripts/support/releases.mjs'
+import { oldestServedVersion } from '../../../server/base/peers/served-version.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
 import { built } from './support/builds.ts'
@@ -49,7 +50,8 @@ async function expectWritten(cluster: ClusterProcesses, value: string): Promise<
 
 /** A cluster below version 5 has not maintained the index, which still had `old` for the key. */
 async function expectRaised(cluster: ClusterProcesses, name: string): Promise<void> {
-  await expect.poll(() => versionsOf(cluster), patiently).toEqual(Array(3).fill(lastRelease.clusterVersion))
+  const version = Math.max(oldestServedVersion, founderOf(name).clusterVersion)
+  await expect.poll(() => versionsOf(cluster), patiently).toEqual(Array(3).fill(version))
   for (const node of cluster.nodes) {
     const write = () => repliesAt(asAdmin(node), 'SELECT 5', 'HSET hash field value', 'HGET hash field')
     await expect.poll(write, patiently).toEqual(['OK', expect.stringMatching(/^[01]$/), 'value'])

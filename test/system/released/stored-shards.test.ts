@@ -4,7 +4,7 @@ import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { lastRelease } from '../../../scripts/support/releases.mjs'
+import { oldestServedVersion } from '../../../server/base/peers/served-version.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { needsEtcd, ShardProcesses } from '../shards/support/shards.ts'
 import { type Exchange, repeatAt, repliesAt, storedNames, unpackStored, versionIn } from './support/stored.ts'
@@ -51,7 +51,7 @@ test.runIf(skipUnless(...needsEtcd)).each(storedNames('shards'))(
       const [group, node] = [shards.group(name), shards.node(name)]
       await expectAt(name, replies[name])
       expect(await repliesAt(node, `PEXPIREAT ${keys[name]} 4000000000000`)).toEqual(['1'])
-      await expect.poll(() => versionIn(node.directory), patiently).toBe(lastRelease.clusterVersion)
+      await expect.poll(() => versionIn(node.directory), patiently).toBe(oldestServedVersion)
       await group.kill(node)
       await group.restart(node)
       await expectAt(name, replies[name])

@@ -83,6 +83,15 @@ const samples = {
   '0.5.0': {
     writes: ['VARVE.INDEX CREATE ~id UNIQUE', ...[0n, 1n].map((i) => `SET ~user${i} {"~id":${longInteger + i}}`)],
     reads: [0n, 1n].map((i) => `VARVE.COUNT WHERE ~id GTE ${longInteger + i}`)
+  },
+  '0.9.0': {
+    writes: [
+      'VARVE.INDEX CREATE ~due NULLS',
+      'VARVE.INDEX CREATE ~urgency COLUMNS 2 ~priority ~due',
+      'SET ~open {"~priority":1}',
+      'SET ~planned {"~priority":1,"~due":5}'
+    ],
+    reads: ['VARVE.COUNT WHERE ~urgency = [1,null]', 'VARVE.COUNT WHERE ~urgency PREFIX [1]', 'VARVE.COUNT WHERE ~due GT 1']
   }
 }
 
