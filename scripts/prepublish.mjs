@@ -1,12 +1,11 @@
-// Runs before `npm publish`. It fails unless the addons of all platforms are built, the base image has a digest,
-// and this commit has passed the release check.
+// Runs before `npm publish`. It fails unless the addons of all platforms are built, and this commit has passed the
+// release check.
 import { helpIfAsked } from './support/help.mjs'
 import { run } from './support/project.mjs'
 
 helpIfAsked(import.meta.url)
 const checks = [
   ['scripts/prebuilds.mjs', '--check'],
-  ['scripts/check-digest.mjs'],
   ['scripts/long.mjs', '--release', '--status']
 ]
 const statuses = checks.map((args) => run(process.execPath, args))

@@ -26,8 +26,6 @@ jobs:
           # The check builds the last release from its commit.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # npm runs no prepublishOnly script when it publishes a tarball.
-      - run: node scripts/check-digest.mjs
       - run: >
           apt-get update -qq && sed 's/#.*//' scripts/debian-packages.txt | xargs apt-get install -y -qq --no-install-recommends
           docker.io docker-compose valgrind

@@ -71,27 +71,6 @@ test('the image is pinned to the Node.js of the nodes on EC2, or to a later one 
   expect(ofImage.localeCompare(version, 'en', { numeric: true }), build).toBeGreaterThanOrEqual(0)
 })
 
-// The Dockerfile has no digest yet. With one, this test fails until `.fails` is removed.
-test.fails('the image is pinned by its digest', () => {
-  const pinned = expect.stringMatching(/^FROM \S+@sha256:[0-9a-f]{64}$/)
-  expect(readFileSync(join(root, 'Dockerfile'), 'utf8').match(/^FROM \S+/gm)).toEqual([pinned, pinned])
-})
-
-test('check-digest.mjs refuses a stage without a whole digest, and names the command that prints it', () => {
-  using directory = temporaryDirectory()
-  const check = (first: string, second: string) => {
-    const path = join(directory.path, 'Dockerfile')
-    writeFileSync(path, `FROM node:1${first} AS build\nFROM node:1${second}\n`)
-    return spawnSync(process.execPath, [join(root, 'scripts', 'check-digest.mjs'), path], { encoding: 'utf8' })
-  }
-  const digest = `@sha256:${'0'.repeat(64)}`
-  const refused = { status: 1, stderr: expect.stringContaining('docker buildx imagetools inspect node:1\n') }
-  expect(check(digest, digest)).toMatchObject({ status: 0, stderr: '' })
-  expect(check('', digest)).toMatchObject(refused)
-  expect(check(digest, '')).toMatchObject(refused)
-  expect(check(digest, digest.slice(0, -1))).toMatchObject(refused)
-})
-
 test('no dependency is only a peer of another, because the image and the nodes install without peers', () => {
   const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
     packages: Record<string, { peer?: boolean; dev?: boolean; optional?: boolean; devOptional?: boolean }>

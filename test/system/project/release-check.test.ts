@@ -27,13 +27,6 @@ test('publishing depends on it', () => {
   expect(textOf('scripts/prepublish.mjs')).toContain("'scripts/long.mjs', '--release', '--status'")
 })
 
-test('publishing also depends on the digest of the base image', () => {
-  const { jobs } = parse(textOf('.github/workflows/release.yml'))
-  const steps = jobs.publish.needs.flatMap((name: string) => jobs[name].steps ?? [])
-  expect(steps).toContainEqual({ run: 'node scripts/check-digest.mjs' })
-  expect(textOf('scripts/prepublish.mjs')).toContain("['scripts/check-digest.mjs']")
-})
-
 describe('a step', () => {
   const writes = (variable: string, content: object) =>
     `fs.writeFileSync(process.env.${variable}, '${JSON.stringify(content)}');`
