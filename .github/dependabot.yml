@@ -1,10 +1,32 @@
-# The base image is pinned, so it gets the security fixes of Node.js only through such an update.
 version: 2
 updates:
+  # The base image has an exact tag, so it gets the security fixes of Node.js only through such an update.
   - package-ecosystem: docker
     directory: /
     schedule:
       interval: weekly
     ignore:
       - dependency-name: node
+        update-types: ['version-update:semver-major']
+
+  - package-ecosystem: github-actions
+    directory: /
+    schedule:
+      interval: weekly
+    groups:
+      actions:
+        patterns: ['*']
+
+  - package-ecosystem: npm
+    directories: [/, /docs]
+    schedule:
+      interval: weekly
+    groups:
+      compatible:
+        update-types: [minor, patch]
+    # CONTRIBUTING.md says why TypeScript stays at version 6. The types of Node.js follow `engines`.
+    ignore:
+      - dependency-name: typescript
+        update-types: ['version-update:semver-major']
+      - dependency-name: '@types/node'
         update-types: ['version-update:semver-major']

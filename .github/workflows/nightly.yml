@@ -15,8 +15,8 @@ jobs:
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version-file: .nvmrc
           check-latest: true
@@ -37,7 +37,7 @@ jobs:
       image: node:26-${{ matrix.part == 'platforms' && 'trixie' || 'bookworm' }}
       options: --privileged
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The tests build the last release from its commit.
           fetch-depth: 0
@@ -54,7 +54,7 @@ jobs:
       - if: matrix.part == 'platforms'
         run: npm run build && npm run prebuilds
       - run: npm run test:long -- ${{ matrix.part }}
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: results-${{ matrix.part }}

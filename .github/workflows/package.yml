@@ -14,7 +14,7 @@ jobs:
     # The system whose compiler scripts/prebuilds.mjs is tested with.
     container: node:26-bookworm
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends g++-mingw-w64-x86-64-posix
       - run: npm run prebuilds
         env:
@@ -23,7 +23,7 @@ jobs:
       # The npm page resolves the README's links against this address, and provenance requires it.
       - run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
       - run: npm pack && mv varve-*.tgz varve.tgz
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: package
           path: varve.tgz
@@ -38,12 +38,12 @@ jobs:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel, windows-2025, windows-11-arm]
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version-file: .nvmrc
           check-latest: true
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           name: package
       - run: node scripts/setup.mjs packages modules
@@ -62,12 +62,12 @@ jobs:
           - { image: 'node:26-alpine', setup: 'true' }
           - { image: 'almalinux:8', setup: 'dnf install --assumeyes libatomic && PATH=/opt/node/bin:$PATH' }
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version-file: .nvmrc
           check-latest: true
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           name: package
       - run: node scripts/setup.mjs packages modules

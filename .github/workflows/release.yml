@@ -21,7 +21,7 @@ jobs:
       image: node:26-bookworm
       options: --privileged --volume /var/lib/docker
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The check builds the last release from its commit.
           fetch-depth: 0
@@ -37,7 +37,7 @@ jobs:
           export DOCKER_HOST=unix:///run/release-check.sock
           dockerd --host "$DOCKER_HOST" >/var/log/dockerd.log 2>&1 &
           npm run test:long -- --release
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: release-check
@@ -54,14 +54,14 @@ jobs:
       # npm accepts the identity of this run as the login, and signs the provenance with it.
       id-token: write
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version-file: .nvmrc
           check-latest: true
           registry-url: https://registry.npmjs.org
           package-manager-cache: false
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           name: package
       - name: The tag names the version
