@@ -24,8 +24,10 @@ updates:
     groups:
       compatible:
         update-types: [minor, patch]
-    # CONTRIBUTING.md says why TypeScript stays at version 6. The types of Node.js follow `engines`.
+    # CONTRIBUTING.md says why TypeScript and vite keep their major versions. The types of Node.js follow `engines`.
     ignore:
+      - dependency-name: vite
+        update-types: ['version-update:semver-major']
       - dependency-name: typescript
         update-types: ['version-update:semver-major']
       - dependency-name: '@types/node'

@@ -8,7 +8,7 @@ import { root, runNode } from './support/varve.ts'
 const { engines } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 const major = Number(/\d+/.exec(engines.node))
 const old = { node: `${major - 1}.9.0` }
-const message = `varve needs Node.js 26.15.1 or later, and this is ${old.node}. Upgrade Node.js: https://nodejs.org/en/download`
+const message = `varve needs Node.js ${engines.node.replace('>=', '')} or later, and this is ${old.node}. Upgrade Node.js: https://nodejs.org/en/download`
 
 /** Runs Node.js with other `process.versions`. */
 function runAs(versions: object, args: readonly string[]): ReturnType<typeof runNode> {

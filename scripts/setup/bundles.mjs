@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { posix, relative } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
+import { nodeVersionMin } from '../support/node-version.mjs'
 import { inRoot, root } from '../support/project.mjs'
 import {
   bundleOf,
@@ -180,6 +181,7 @@ export function loaderText(hashes) {
   const cases = hashes.map(([name]) => `    case '${name}': return require('./${name}.cjs')`)
   const template = readFileSync(inRoot('scripts', 'setup', 'loader.cjs'), 'utf8')
   return template
+    .replace("const nodeVersionMin = ''", `const nodeVersionMin = '${nodeVersionMin}'`)
     .replace('const hashes = {}', `const hashes = {\n${members.join(',\n')}\n}`)
     .replace(
       'function requireBundle(_name) {}',

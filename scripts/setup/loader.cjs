@@ -8,13 +8,14 @@
 // The build fills in these two, with a line for each bundle.
 const hashes = {}
 function requireBundle(_name) {}
+// It takes this from `engines` of package.json.
+const nodeVersionMin = ''
 
 /** For each bundle that has run, its imports and the functions that return the exports of its modules. */
 const bundles = new Map()
 const running = new Set()
 const completed = new Set()
 const toComplete = []
-const nodeVersionMin = '26.15.1'
 
 /**
  * Refuses an earlier major version; `varve doctor` reports an earlier release of the same one. This file has to parse in

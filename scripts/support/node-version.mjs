@@ -4,11 +4,11 @@
 import { readFileSync } from 'node:fs'
 
 const { engines } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'))
-const oldest = engines.node.replace('>=', '')
+export const nodeVersionMin = engines.node.replace('>=', '')
 
-if (process.versions.node.localeCompare(oldest, 'en', { numeric: true }) < 0) {
+if (process.versions.node.localeCompare(nodeVersionMin, 'en', { numeric: true }) < 0) {
   console.error(
-    `varve needs Node.js ${oldest} or later, but ${process.execPath} is Node.js ${process.versions.node}. ` +
+    `varve needs Node.js ${nodeVersionMin} or later, but ${process.execPath} is Node.js ${process.versions.node}. ` +
       'Install a newer one from https://nodejs.org, or with "nvm install" in this directory.'
   )
   process.exit(1)

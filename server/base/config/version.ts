@@ -1,7 +1,17 @@
-// The version of this package, read from its manifest both from source and when built.
+// The versions in the manifest of this package, which is read both from source and when built.
 import { createRequire } from 'node:module'
 
+interface Manifest {
+  readonly version: string
+  readonly engines: { readonly node: string }
+}
+
+const manifest = (): Manifest => createRequire(import.meta.url)('varve/package.json')
+
 export function version(): string {
-  const manifest = createRequire(import.meta.url)('varve/package.json') as { readonly version: string }
-  return manifest.version
+  return manifest().version
+}
+
+export function nodeVersionMin(): string {
+  return manifest().engines.node.replace('>=', '')
 }

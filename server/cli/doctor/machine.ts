@@ -6,6 +6,7 @@ import { type FileHandle, open, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { about, inspectSyncs, type SyncMethod } from '../../../lib/internal/tools.ts'
 import { connectionsDefault, connectionsFor, descriptorLimit } from '../../base/config/machine.ts'
+import { nodeVersionMin } from '../../base/config/version.ts'
 import { diskSpaceAt } from '../../base/files/free-bytes.ts'
 import { codeOf, messageOf } from '../../tooling/terminal/exit.ts'
 import { sizeText } from '../../tooling/terminal/output.ts'
@@ -23,16 +24,15 @@ function existingParent(path: string): string {
   return place
 }
 
-const nodeVersionMin = '26.15.1'
-
-/** The loader has refused the major versions before 26. Bun and Deno report a version of Node.js that they do not contain. */
+/** The loader has refused earlier major versions. Bun and Deno report a version of Node.js that they do not contain. */
 export function nodeFinding({ node, bun, deno }: NodeJS.Dict<string> = process.versions): Finding {
   const text = `v${node} on ${process.platform}-${process.arch}`
-  if (bun || deno || nodeVersionMin.localeCompare(String(node), 'en', { numeric: true }) <= 0) return well('node', text)
+  const oldest = nodeVersionMin()
+  if (bun || deno || oldest.localeCompare(String(node), 'en', { numeric: true }) <= 0) return well('node', text)
   return bad(
     'node',
     `${text} has a critical fault in JSON.parse (CVE-2026-143945): malformed JSON, as from a client, can crash the ` +
-      `process or run code in it. Upgrade to Node.js ${nodeVersionMin} or later`
+      `process or run code in it. Upgrade to Node.js ${oldest} or later`
   )
 }
 

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { nodeVersionMin } from '../../../scripts/support/node-version.mjs'
 import type { Finding } from '../../../server/cli/doctor/finding.ts'
 import { fileSystemType, nodeFinding } from '../../../server/cli/doctor/machine.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -29,12 +30,12 @@ const doctor = async (dir: string) => {
 
 describe('doctor', () => {
   test.each(['26.0.0', '26.9.0', '26.15.0'])('reports the fault in JSON.parse of Node.js %s', (node) => {
-    const text = expect.stringMatching(/JSON\.parse .*CVE-2026-143945.* 26\.15\.1 or later/)
+    const text = expect.stringMatching(`JSON.parse .*CVE-2026-143945.* ${nodeVersionMin} or later`)
     expect(nodeFinding({ node })).toEqual({ name: 'node', state: 'bad', text })
   })
 
   test.each([
-    { node: '26.15.1' },
+    { node: nodeVersionMin },
     { node: '26.100.0' },
     { node: '27.0.0' },
     { node: '26.3.0', bun: '1' },

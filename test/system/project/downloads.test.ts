@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { expect, test } from 'vitest'
+import { nodeVersionMin } from '../../../scripts/support/node-version.mjs'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { needsShell, skipUnless } from '../../support/skip.ts'
 import { root } from '../../support/varve.ts'
@@ -63,8 +64,9 @@ echo "$6 $7 $8 $9" >"$5/package.json"
   expect(unpack('b', absent, '', { allowsOlder: true })).toMatch(ofConda)
 })
 
-test('the image is pinned to the Node.js of the nodes on EC2, or to a later one of its major version', () => {
+test('the nodes on EC2 have a Node.js that `engines` allows, and the image has it or a later one of its major version', () => {
   const [, version = '', major] = /nodeVersion = '((\d+)\..*)'/.exec(readFileSync(script, 'utf8')) ?? []
+  expect(version.localeCompare(nodeVersionMin, 'en', { numeric: true }), version).toBeGreaterThanOrEqual(0)
   const [build = '', ...others] = readFileSync(join(root, 'Dockerfile'), 'utf8').match(/(?<=^FROM )\S+/gm) ?? []
   expect(others).toEqual([build])
   const [, ofImage = ''] = new RegExp(`^node:(${major}\\.\\d+\\.\\d+)-`).exec(build) ?? []
