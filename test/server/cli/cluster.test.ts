@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { newestClusterVersion } from '../../../lib/base/features.ts'
+import { version } from '../../../server/base/config/version.ts'
 import { Users } from '../../../server/core/auth/users.ts'
 import { Leader } from '../../../server/tooling/connection/leader.ts'
 import { Wire } from '../../../server/tooling/connection/wire.ts'
@@ -26,9 +27,9 @@ test('status prints how far each follower is behind, if the leader is asked', as
   expect(asked).toMatch(/^asked node1: committed \d+, applied \d+$/)
   const [first, second, third] = group.ports
   expect(members.slice(0, 3).map((line) => line.replaceAll(/ +/g, ' '))).toEqual([
-    `node1 127.0.0.1:${first} leader online varve 0.8.0 or earlier`,
-    `node2 127.0.0.1:${second} follower online release unknown lag 0`,
-    `node3 127.0.0.1:${third} follower online release unknown lag 0`
+    `node1 127.0.0.1:${first} leader online varve ${version()}`,
+    `node2 127.0.0.1:${second} follower online varve ${version()} lag 0`,
+    `node3 127.0.0.1:${third} follower online varve ${version()} lag 0`
   ])
 })
 

@@ -1,6 +1,7 @@
 // ServedMembers: a server with real sockets on each of three members in memory (members.ts). The clocks of the servers
 // follow the ticks of the members, unless the test has a clock of its own (steered-cluster.ts).
 
+import { version as packageVersion } from '../../../../server/base/config/version.ts'
 import type { ServerClock } from '../../../../server/base/net/clock.ts'
 import { peerMessageKindOf } from '../../../../server/base/peers/messages.ts'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
@@ -14,6 +15,7 @@ import { heartbeatTicks, Members, type MembersOptions } from './members.ts'
 
 export const tickMs = 25
 export const ids = [1, 2, 3]
+const ownRelease = packageVersion()
 
 export class TickClock implements ServerClock {
   #nowMs = 1_700_000_000_000
@@ -185,6 +187,7 @@ export class ServedMembers {
       members: () =>
         ids.map((one) => ({ id: one, name: `node${one}`, addresses: { peer: [], client: [this.address(one)] } })),
       memberList: () => ({ ...memberListOf(undefined), version: this.version }),
+      releaseOf: () => ownRelease,
       states: store.states,
       syncs: store.syncs,
       roundTrips: store.time.roundTrips,
