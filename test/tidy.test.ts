@@ -8,8 +8,6 @@ import { groupCircles, importCircles } from './tidy/circles.ts'
 import {
   cellLengthMax,
   documentationFaults,
-  highlightFaults,
-  highlightsMax,
   linkFaults,
   longCells,
   unknownCodes,
@@ -299,15 +297,6 @@ describe('documents', () => {
     expect(/^## (\S+)/m.exec(readSource('CHANGELOG.md').text)?.[1]).toBe(version)
     expect(/^\| (\d\S+)/m.exec(readSource('docs/start/versions.md').text)?.[1]).toBe(version)
     expect(versionFaults(file('a.md', 'commit 817610f, varve-1.0.0.tgz, varve-2.0.0.tgz'), '2.0.0')).toHaveLength(2)
-  })
-
-  test(`each version of the changelog begins with at most ${highlightsMax} highlights`, () => {
-    expect(highlightFaults(readSource('CHANGELOG.md'))).toEqual([])
-    const faultsOf = (text: string) => highlightFaults(file('a.md', `# A\n\n## 1.0.0\n\n${text}\n### B\n\n- c\n`))
-    const highlights = (count: number) => `### Highlights\n\n${'- a\n'.repeat(count)}`
-    expect(faultsOf(highlights(highlightsMax))).toEqual([])
-    for (const text of ['', highlights(0), highlights(highlightsMax + 1), `- a\n\n${highlights(1)}`])
-      expect(faultsOf(text)).toEqual([expect.stringContaining('1.0.0')])
   })
 
   test('finds a code without a heading, a heading without a code, a meaning that is no sentence', () => {

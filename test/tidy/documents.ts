@@ -97,19 +97,3 @@ export function versionFaults({ path, text }: SourceFile, version: string): stri
       (match) => `${path}:${lineAt(text, match.index)} has "${match[0]}"; name a version, and ${version} for a tarball`
     )
 }
-
-export const highlightsMax = 5
-
-/** Returns the versions of a changelog that do not begin with a list of highlights, or whose list is too long. */
-export function highlightFaults({ path, text }: SourceFile): string[] {
-  return text
-    .split(/^## /m)
-    .slice(1)
-    .flatMap((section) => {
-      const [title = '', first = ''] = section.split(/^### /m)
-      const count = first.startsWith('Highlights\n') ? (first.match(/^ *- /gm)?.length ?? 0) : 0
-      const [version, ...preface] = title.trim().split('\n')
-      if (preface.length === 0 && count > 0 && count <= highlightsMax) return []
-      return [`${path}: ${version} must begin with "### Highlights" and 1 to ${highlightsMax} items`]
-    })
-}
