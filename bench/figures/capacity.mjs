@@ -18,7 +18,7 @@ import { bytesIn } from '../support/usage.mjs'
  */
 const shapes = {
   '1kb': { entries: 20_000_000, keyBytes: 16, valueBytes: 1000, readsMax: 3, shares: [1 / 2, 1 / 8] },
-  '16b': { entries: 300_000_000, keyBytes: 16, valueBytes: 16, readsMax: 3.5, shares: [1 / 8] },
+  '16b': { entries: 300_000_000, keyBytes: 16, valueBytes: 16, readsMax: 3.5, readsGoal: 3, shares: [1 / 8] },
   '5kb': {
     entries: 2_000_000,
     keyBytes: 90,
@@ -162,9 +162,9 @@ function partsOf({ only = Object.keys(shapes), flags, directory, UsageError }) {
     throw new UsageError(`--percent takes numbers from 0.1 to 700, such as 10,100, not ${flags.percent}.`)
   const parts = percents.flatMap((percent) =>
     only.map((name) => {
-      const { readsMax, shares, ...shape } = shapes[name]
+      const { readsMax, readsGoal, shares, ...shape } = shapes[name]
       shape.entries = sized(Math.round((shape.entries * percent) / 100), 1000)
-      return { name: `${name}, ${percent} %`, shape, readsMax, shares }
+      return { name: `${name}, ${percent} %`, shape, readsMax, readsGoal, shares }
     })
   )
   const neededBytes = 1.5 * Math.max(...parts.map(({ shape }) => shape.entries * entryBytesOf(shape)))
@@ -185,7 +185,7 @@ export async function run(options) {
   const { memoryMiB = 256, seconds = 900, directory, save, UsageError } = options
   if (!(seconds > 0)) throw new UsageError('--seconds takes a positive number.')
   const [results, limits, start] = [[], [], performance.now()]
-  for (const { name, shape, readsMax, shares } of partsOf(options)) {
+  for (const { name, shape, readsMax, readsGoal, shares } of partsOf(options)) {
     const say = (text) => console.log(`${Math.round((performance.now() - start) / 1000)} s  ${name}: ${text}`)
     const path = join(directory, 'db')
     const figures = await withContainer({ memoryBytes: memoryMiB * 2 ** 20, directory, UsageError }, (container) =>
@@ -194,7 +194,7 @@ export async function run(options) {
     for (const made of [path, `${path}-backup`]) rmSync(made, { recursive: true, force: true })
     results.push({ name, ...shape, ...figures })
     if (figures.getReads !== undefined)
-      limits.push(limit(`disk reads of a get, ${name}`, figures.getReads, readsMax, ''))
+      limits.push(limit(`disk reads of a get, ${name}`, figures.getReads, readsMax, '', readsGoal))
     print(results)
     save({ memoryMiB, results, limits })
   }

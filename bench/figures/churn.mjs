@@ -13,8 +13,8 @@ import { bytesIn, bytesWritten, settle } from '../support/usage.mjs'
  * By the size of the values. Those for 1 KB are below the figures of RocksDB. `space` takes the bytes of the data.
  * Level 0, the output of its merge and the log do not shrink with the data, so they decide the size of a small database.
  */
-const goals = {
-  1000: { filling: 4.5, overwriting: 4.5, space: (bytes) => hundredths(1.6 + 700e6 / bytes) },
+const bounds = {
+  1000: { filling: 4.5, overwriting: 4.5, space: (bytes) => hundredths(1.6 + 700e6 / bytes), spaceGoal: 2 },
   16000: { filling: 2.2, overwriting: 2.8, space: () => 1.5 }
 }
 
@@ -47,11 +47,11 @@ export async function run(options) {
   const filling = await phase('filling', (i) => scattered(i, entries))
   const overwriting = await phase('overwriting', () => random(entries))
   await store.close()
-  const goal = engine === undefined ? goals[valueBytes] : undefined
-  const limits = goal && [
-    limit('write amplification, filling', filling.written, goal.filling, ''),
-    limit('write amplification, overwriting', overwriting.written, goal.overwriting, ''),
-    limit('largest directory per live byte', overwriting.peakSpace, goal.space(liveBytes), '')
+  const bound = engine === undefined ? bounds[valueBytes] : undefined
+  const limits = bound && [
+    limit('write amplification, filling', filling.written, bound.filling, ''),
+    limit('write amplification, overwriting', overwriting.written, bound.overwriting, ''),
+    limit('largest directory per live byte', overwriting.peakSpace, bound.space(liveBytes), '', bound.spaceGoal)
   ]
   return { liveBytes, results: [filling, overwriting], limits }
 }

@@ -20,8 +20,8 @@ const valueBytes = 256
 const keysMax = 100_000
 
 const workloads = [
-  { name: 'writes', test: 'set', method: 'put', place: 'leader', floor: 2.5, aim: 5 },
-  { name: 'reads at the leader', test: 'get', method: 'range', place: 'leader', floor: 4, aim: 6 },
+  { name: 'writes', test: 'set', method: 'put', place: 'leader', floor: 2.5, goal: 5 },
+  { name: 'reads at the leader', test: 'get', method: 'range', place: 'leader', floor: 4, goal: 6 },
   { name: 'reads at a follower', test: 'get', method: 'range', place: 'follower', floor: 2.5 }
 ]
 
@@ -51,15 +51,15 @@ async function measure(varve, etcd, requestsOf, entries) {
 }
 
 function print(figures) {
-  console.log('requests a second       varve        etcd   ratio  floor    aim')
-  return workloads.map(({ name, floor, aim = '' }) => {
+  console.log('requests a second       varve        etcd   ratio  floor   goal')
+  return workloads.map(({ name, floor, goal }) => {
     const [varve, etcd] = [figures[name].varve, figures[name].etcd].map((all) => Math.round(median(all)))
     const ratio = hundredths(varve / etcd)
     const cells = [varve, etcd].map((figure) => String(figure).padStart(12)).join('')
     console.log(
-      `${name.padEnd(19)}${cells}${String(ratio).padStart(8)}${String(floor).padStart(7)}${String(aim).padStart(7)}`
+      `${name.padEnd(19)}${cells}${String(ratio).padStart(8)}${String(floor).padStart(7)}${String(goal ?? '').padStart(7)}`
     )
-    return atLeast(`${name}, ratio to etcd`, ratio, floor)
+    return atLeast(`${name}, ratio to etcd`, ratio, floor, '', goal)
   })
 }
 

@@ -49,7 +49,7 @@ const setups = {
 }
 
 const floors = {
-  server: { name: 'a new server', share: 0.3 },
+  server: { name: 'a new server', share: 0.3, goal: 0.4 },
   warm: { name: 'a warm server', share: 0.5 },
   leader: { name: 'three members, client at the leader', share: 0.4 },
   follower: { name: 'three members, client at the follower', share: 0.4 }
@@ -79,7 +79,7 @@ export async function run({ entries, directory, only = Object.keys(setups), Usag
   printRows(results)
   const limitOf = (name) =>
     name === 'connection'
-      ? limit('processor time through connection', ratioOf(name, 'micros'), 2.5, 'times that of BullMQ and Redis')
-      : floor(floors[name].name, ratioOf(name, 'rate'), floors[name].share, 'of the jobs of one Redis')
+      ? limit('processor time through connection', ratioOf(name, 'micros'), 2.5, 'times that of BullMQ and Redis', 1)
+      : floor(floors[name].name, ratioOf(name, 'rate'), floors[name].share, 'of the jobs of one Redis', floors[name].goal)
   return { results, limits: only.filter((name) => name !== 'redis').map(limitOf) }
 }

@@ -5,18 +5,20 @@ import { cpus } from 'node:os'
 import { join } from 'node:path'
 import { commit } from '../../scripts/support/commit.mjs'
 
-/** A figure with an upper limit. */
-export const limit = (name, value, most, unit) => ({ name, value, most, unit, met: value <= most })
+/** A figure with an upper limit. Where the limit is only what varve reaches, `goal` is what it should reach. */
+export const limit = (name, value, most, unit, goal = undefined) => ({ name, value, most, unit, goal, met: value <= most })
 
 /** A figure with a lower limit. */
-export const floor = (name, value, least, unit = '') => ({ name, value, least, unit, met: value >= least })
+export const floor = (name, value, least, unit = '', goal = undefined) => ({ name, value, least, unit, goal, met: value >= least })
 
 /** Formats limits as lines of text. */
 export function limitLines(limits) {
   const width = Math.max(0, ...limits.map(({ name }) => name.length))
-  return limits.map(({ name, value, most, least, unit, met, note }) => {
+  return limits.map(({ name, value, most, least, unit, goal, met, note }) => {
     const bound =
-      (least === undefined ? `at most ${most}` : `at least ${least}`) + (note === undefined ? '' : ` (${note})`)
+      (least === undefined ? `at most ${most}` : `at least ${least}`) +
+      (goal === undefined ? '' : `, goal ${goal}`) +
+      (note === undefined ? '' : ` (${note})`)
     return `${met ? 'met   ' : 'MISSED'} ${name.padEnd(width)}  ${`${value} ${unit}`.trimEnd()}, ${bound}`
   })
 }

@@ -74,6 +74,7 @@ test('limits are met up to themselves', () => {
   expect(limitLines([{ ...limit('gap', 12, 10, 'ms'), note: '11 ms without varve' }])).toEqual([
     'MISSED gap  12 ms, at most 10 (11 ms without varve)'
   ])
+  expect(limitLines([limit('reads', 3.1, 3.5, '', 3)])).toEqual(['met    reads  3.1, at most 3.5, goal 3'])
   expect([median([3, 1, 2]), median([4, 1, 2, 3])]).toEqual([2, 2.5])
 })
 
