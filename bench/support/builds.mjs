@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { build, directoryOf, optimizedOf, ReleaseError } from '../../scripts/support/releases.mjs'
+import { build, buildableOf, directoryOf, ReleaseError } from '../../scripts/support/releases.mjs'
 import { UsageError } from './request.mjs'
 
 /**
@@ -12,7 +12,7 @@ import { UsageError } from './request.mjs'
  */
 export async function builtDirectoryOf(name) {
   if (existsSync(join(name, 'dist', 'lib', 'index.js'))) return resolve(name)
-  const release = optimizedOf(name)
+  const release = buildableOf(name)
   if (release === undefined)
     throw new UsageError(
       `${name} is no released version, commit or built checkout. If it is a checkout, run "npm run build" there.`

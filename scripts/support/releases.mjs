@@ -13,7 +13,6 @@ import { inRoot, output, run } from './project.mjs'
  * @property {number} clusterVersion The newest cluster version that it knows.
  * @property {string[]} tools The development packages that its build needs.
  * @property {string[]} steps The steps of its scripts/setup.mjs that make it run, after the packages are installed.
- * @property {boolean} [isOptimized] Chooses a second build, which is compiled as for users.
  */
 
 const withTsc = ['node-gyp', 'typescript', '@types/node']
@@ -110,18 +109,17 @@ export function releaseOf(version) {
 }
 
 /**
- * Describes the optimized build of a released version, or of any commit that builds as the last release does.
+ * Describes a released version, or any commit that builds as the last release does.
  *
  * @param {string} name
  * @returns {Release | undefined} undefined if the name is neither
  */
-export function optimizedOf(name) {
+export function buildableOf(name) {
   const commit =
     releases.find(({ version }) => version === name)?.commit ??
     output('git', ['rev-parse', '--verify', '--quiet', '--end-of-options', `${name}^{commit}`])?.trim()
   if (commit === undefined) return undefined
-  const release = releases.find((one) => one.commit === commit)
-  return { ...(release ?? { ...lastRelease, version: commit.slice(0, 8), commit }), isOptimized: true }
+  return releases.find((one) => one.commit === commit) ?? { ...lastRelease, version: commit.slice(0, 8), commit }
 }
 
 /**
@@ -129,15 +127,11 @@ export function optimizedOf(name) {
  *
  * @param {Release} release
  */
-export const directoryOf = ({ version, isOptimized }) =>
-  resolve(
-    process.env.VARVE_CHECK_CACHE || inRoot('.cache'),
-    'releases',
-    `${version}-${process.platform}-${process.arch}${isOptimized ? '-optimized' : ''}`
-  )
+export const directoryOf = ({ version }) =>
+  resolve(process.env.VARVE_CHECK_CACHE || inRoot('.cache'), 'releases', `${version}-${process.platform}-${process.arch}`)
 
 /** @param {Release} release */
-const stampOf = (release) => join(directoryOf(release), 'built')
+const stampOf = (release) => join(directoryOf(release), 'commit')
 
 /** @param {Release} release */
 export const isBuilt = (release) =>
@@ -225,7 +219,7 @@ function installTools({ version, tools }, directory) {
  * @param {Release} release
  * @param {string} directory
  */
-function compile({ version, steps, isOptimized }, directory) {
+function compile({ version, steps }, directory) {
   // The packages that only a check of the types needs are missing.
   editJson(join(directory, 'tsconfig.json'), (config) => ({
     ...config,
@@ -233,11 +227,9 @@ function compile({ version, steps, isOptimized }, directory) {
   }))
   // A Node.js with a shared libuv has uv.h one folder above its own headers, where the releases do not look.
   const libuv = `-idirafter "${resolve(dirname(process.execPath), '..', 'include')}"`
-  // The tests check no speed, and optimizing takes most of the compiler's time.
-  const flags = isOptimized ? '' : '-O0 -w'
   const env = {
     NODE_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? process.env.VARVE_NPM_CA_CERTS,
-    CXXFLAGS: `${process.env.CXXFLAGS ?? ''} ${flags} ${libuv}`
+    CXXFLAGS: `${process.env.CXXFLAGS ?? ''} -w ${libuv}`
   }
   if (run(process.execPath, [join('scripts', 'setup.mjs'), ...steps], { cwd: directory, env }) !== 0)
     throw new ReleaseError(`varve ${version} did not build; its setup says why above.`)

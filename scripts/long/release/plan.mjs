@@ -54,7 +54,6 @@ export function planOfRelease() {
   return {
     steps: [
       programStep('scripts/releases.mjs'),
-      programStep('scripts/releases.mjs --optimized'),
       ...leftOutByCi.map((step) => ({ ...step, tagged: runsWhole(step.name) ? 'too' : 'only' })),
       ...releaseCheck.programs.map(programStep)
     ],

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
-import { directoryOf, lastRelease, optimizedOf, releases } from '../../../scripts/support/releases.mjs'
+import { buildableOf, lastRelease, releases } from '../../../scripts/support/releases.mjs'
 import { scratch } from '../../support/directory.ts'
 import { root, runNode } from '../../support/varve.ts'
 
@@ -26,12 +26,10 @@ test('each released format has a fixture', () => {
   expect(readdirSync(join(root, 'test', 'fixtures'))).toEqual(expect.arrayContaining(archives))
 })
 
-test('the version and the commit of a release name one optimized build, which is not that of the tests', () => {
-  const optimized = { ...lastRelease, isOptimized: true }
-  expect([lastRelease.version, lastRelease.commit.slice(0, 8)].map(optimizedOf)).toEqual([optimized, optimized])
-  expect(directoryOf(optimized)).not.toBe(directoryOf(lastRelease))
-  expect(optimizedOf(`${lastRelease.commit}~1`)?.version).toMatch(/^[0-9a-f]{8}$/)
-  expect(optimizedOf('0.0')).toBeUndefined()
+test('the version and the commit of a release name one build', () => {
+  expect([lastRelease.version, lastRelease.commit.slice(0, 8)].map(buildableOf)).toEqual([lastRelease, lastRelease])
+  expect(buildableOf(`${lastRelease.commit}~1`)?.version).toMatch(/^[0-9a-f]{8}$/)
+  expect(buildableOf('0.0')).toBeUndefined()
 })
 
 test('a build says what to do without the commit, and leaves nothing in the cache', async () => {
