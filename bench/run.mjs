@@ -8,13 +8,21 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { helpIfAsked } from '../scripts/support/help.mjs'
 import { whileBusy } from './support/busy.mjs'
-import { limitLines, machine, writeJson } from './support/report.mjs'
+import { isTimeLimit, limitLines, machine, writeJson } from './support/report.mjs'
 import { requestOf, suites, UsageError } from './support/request.mjs'
 import { beginTrial, isTrial, sized } from './support/trial.mjs'
 
 helpIfAsked(import.meta.url)
 
 const trialEntries = 1000
+
+/** The release check prints the remarks of the file VARVE_TEST_SUMMARY. */
+function exitCodeOf(limits, reportsTimes) {
+  const reported = reportsTimes ? limits.filter(isTimeLimit) : []
+  const summary = process.env.VARVE_TEST_SUMMARY
+  if (reportsTimes && summary) writeJson(summary, { remarks: limitLines(reported) })
+  return limits.every((one) => one.met || reported.includes(one)) ? 0 : 1
+}
 
 async function main() {
   const { suite, ...request } = requestOf(process.argv.slice(2))
@@ -38,7 +46,7 @@ async function main() {
     if (flags.out !== undefined) writeJson(flags.out, resultOf({ limits, ...outcome }))
     if (isTrial()) console.log('This was a trial: its figures mean nothing, and its limits do not count.')
     else if (flags.busy) console.log('The limits are those for a quiet machine, and do not count.')
-    else if (!limits.every(({ met }) => met)) process.exitCode = 1
+    else process.exitCode = exitCodeOf(limits, flags['report-times'])
     if (flags.json) console.log(JSON.stringify(resultOf({ limits, ...outcome })))
   } finally {
     rmSync(directory, { recursive: true, force: true })

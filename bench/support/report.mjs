@@ -11,6 +11,8 @@ export const limit = (name, value, most, unit, goal = undefined) => ({ name, val
 /** A figure with a lower limit. */
 export const floor = (name, value, least, unit = '', goal = undefined) => ({ name, value, least, unit, goal, met: value >= least })
 
+export const isTimeLimit = ({ unit }) => unit === 'ms'
+
 /** Formats limits as lines of text. */
 export function limitLines(limits) {
   const width = Math.max(0, ...limits.map(({ name }) => name.length))

@@ -108,6 +108,7 @@ export function requestOf(args) {
       only: { type: 'string' },
       profile: { type: 'boolean', default: false },
       busy: { type: 'boolean', default: false },
+      'report-times': { type: 'boolean', default: false },
       trial: { type: 'boolean', default: false },
       instructions: { type: 'boolean', default: false },
       baseline: { type: 'string' },

@@ -11,6 +11,7 @@ import {
   type Side,
   tolerances
 } from '../../bench/gates/regressions/verdict.mjs'
+import { isTimeLimit } from '../../bench/support/report.mjs'
 import { inRoot } from '../../scripts/support/project.mjs'
 import { lastRelease } from '../../scripts/support/releases.mjs'
 
@@ -33,7 +34,10 @@ async function judged(baseline: Run[], checkout: Run[], costs: Cost[] = []) {
   return { ...comparison, order, limits, missed: limits.filter(({ met }) => !met).map(({ name }) => name) }
 }
 
-const worse = (figure: string) => [`cron: ${figure}`, 'figures that are clearly worse']
+const worse = (figure: string) => [
+  `cron: ${figure}`,
+  ...(/^(cpu|total|close|wait)Ms$/.test(figure) ? [] : ['other figures than times that are clearly worse'])
+]
 const closes = (...times: number[]) => times.map((closeMs) => ({ closeMs }))
 
 test.each([
@@ -53,6 +57,14 @@ test.each(Object.entries(tolerances))(
     expect(page).toMatch(new RegExp(`^\\| \`${figure}\` .* ${ratio} \\| ${difference} \\|$`, 'm'))
   }
 )
+
+test('a turn that has grown from 31 to 72 ms is worse, and is no time that may only be reported', async () => {
+  const { limits } = await judged([{ turnMs: 31, waitMs: 31 }], [{ turnMs: 72, waitMs: 72 }])
+  expect(limits.slice(0, 2).map((one) => [one.name, one.met, isTimeLimit(one)])).toEqual([
+    ['cron: turnMs', false, false],
+    ['cron: waitMs', false, true]
+  ])
+})
 
 test('three rounds in alternating order confirm a suspicion', async () => {
   const { order, limits } = await judged(closes(10, 30, 20), closes(900, 700, 800))

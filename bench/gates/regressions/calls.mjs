@@ -1,12 +1,18 @@
 // Times the calls of a program, and counts those that fail.
 
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 
 export class Calls {
   totalMs = 0
   closeMs = 0
   waitMs = 0
   failed = 0
+  #probe
+
+  /** @param {import('./probe.mjs').Probe} probe */
+  constructor(probe) {
+    this.#probe = probe
+  }
 
   /**
    * Adds the time of some work to the total.
@@ -23,12 +29,16 @@ export class Calls {
 
   /**
    * Runs the work, and repeats an unrelated call meanwhile. A wait counts from when the call was due, so it includes the
-   * time for which the event loop was blocked.
+   * time for which the event loop was blocked. The probe watches the turns of the event loop during the work.
    *
    * @param {() => Promise<unknown>} call
    * @param {() => Promise<unknown>} work
    */
   async beside(call, work, pauseMs = 20) {
+    this.#probe.watchTurns(true)
+    // The present turn has loaded the program, and is not watched. The work begins in a later one.
+    await nextTurn()
+    await nextTurn()
     let isWorking = true
     const repeat = async () => {
       while (isWorking) {
@@ -44,6 +54,7 @@ export class Calls {
     } finally {
       isWorking = false
       await repeating
+      this.#probe.watchTurns(false)
     }
   }
 

@@ -210,6 +210,34 @@ const indexing = (orderCount) => ({
   }
 })
 
+const orderIndexes = { placedAt: 'placedAt', email: 'customer.email', byState: ['state', 'placedAt'] }
+const firstQueryOrders = sized(50_000, 100)
+
+/** @type {LibraryProgram} */
+const firstQuery = {
+  options: { valueEncoding: 'json' },
+  starts: 2,
+  async prepare(db) {
+    const order = makeOrders(random)
+    const entryOf = (i) => [keyOf(scattered(i)), { ...order(), placedAt: i, state: i % 10 === 0 ? 'open' : 'done' }]
+    await db.load(entries(firstQueryOrders, entryOf))
+    for (const [name, fields] of Object.entries(orderIndexes)) await db.index(name, fields).ready
+    await db.compact()
+  },
+  run(db, calls) {
+    const orders = db.withIndexes(orderIndexes)
+    const firstOf = async (query) => (await orders.query({ ...query, limit: 20 }))[0][1]
+    const showPages = async () => {
+      const oldest = await firstOf({ orderBy: 'placedAt' })
+      assert.equal(oldest.placedAt, 0)
+      assert.equal((await firstOf({ orderBy: 'placedAt', reverse: true })).placedAt, firstQueryOrders - 1)
+      assert.equal((await firstOf({ where: { byState: { prefix: ['open'] } }, orderBy: 'byState' })).placedAt, 0)
+      assert.ok((await orders.count({ where: { email: oldest.customer.email } })) > 0)
+    }
+    return calls.beside(() => db.get('settings'), showPages)
+  }
+}
+
 /** @type {LibraryProgram} */
 const importing = {
   options: { valueEncoding: 'buffer' },
@@ -265,6 +293,7 @@ export const libraryPrograms = {
   photos,
   index: indexing(sized(12_000, 100)),
   large_index: indexing(sized(240_000, 200)),
+  first_query: firstQuery,
   import: importing,
   cache,
   cold

@@ -33,7 +33,7 @@ async function runLibrary(name, { checkout, directory, probe, calls }) {
   const { prepare, isCold, starts = 1 } = libraryPrograms[name]
   const [path, out] = [join(directory, 'data'), join(directory, 'calls.json')]
   const inProcess = async (step, start) => {
-    const task = JSON.stringify({ checkout, path, name, step, start, out })
+    const task = JSON.stringify({ checkout, directory, path, name, step, start, out })
     const child = new ServerProcess([...probe.prefix, process.execPath, processFile, task])
     requireSuccess(await child.exited, child.output)
     return JSON.parse(readFileSync(out, 'utf8'))
@@ -51,11 +51,12 @@ async function runLibrary(name, { checkout, directory, probe, calls }) {
  */
 export async function measure(name, { checkout, parent, library }) {
   const directory = mkdtempSync(join(parent, `${name}-`))
-  const run = { checkout, directory, probe: new Probe(library, directory), calls: new Calls() }
+  const probe = new Probe(library, directory)
+  const run = { checkout, directory, probe, calls: new Calls(probe) }
   try {
-    run.probe.reset()
+    probe.reset()
     await (name in serverPrograms ? serverPrograms[name](run) : runLibrary(name, run))
-    const figures = Object.entries({ ...run.probe.usage(), ...run.calls })
+    const figures = Object.entries({ ...probe.usage(), ...run.calls })
     return Object.fromEntries(figures.map(([figure, value]) => [figure, Number(value.toFixed(value < 10 ? 1 : 0))]))
   } finally {
     rmSync(directory, { recursive: true, force: true })

@@ -1,14 +1,16 @@
 // A library for LD_PRELOAD, which measures each version of varve in the same way. It counts the
-// syncs of a process, can delay them, and reports what the process has used when it exits.
-// probe.mjs sets its variables and reads the reports.
+// syncs of a process, can delay them, and watches the turns of its event loop. It reports what the
+// process has used when it exits. probe.mjs sets its variables and reads the reports.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <linux/aio_abi.h>
 #include <linux/fs.h>
+#include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <cstdarg>
@@ -19,20 +21,36 @@
 
 namespace {
 
-// The content of the file PROBE_DISK, which the benchmark changes while the process runs.
-struct Disk {
+// The content of the file PROBE_CONTROL, which the benchmark changes while the process runs.
+struct Control {
   uint8_t sync_ms;
   uint8_t is_stalled;
+  uint8_t watches_turns;
 };
 
-constexpr Disk kRealDisk = {};
-const volatile Disk* disk = &kRealDisk;
+constexpr Control kDefaults = {};
+const volatile Control* control = &kDefaults;
 std::atomic<long> syncs;
+
+// A turn of the event loop lasts from one wait for events to the next. Only the main thread uses
+// these.
+thread_local bool is_main_thread;
+bool is_turn_watched;
+long turn_start_us;
+long longest_turn_us;
+long loop_syncs;
+
+long ThreadProcessorMicros() {
+  timespec time;
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+  return time.tv_sec * 1000000 + time.tv_nsec / 1000;
+}
 
 void BeforeSync() {
   ++syncs;
-  if (disk->sync_ms > 0) usleep(1000 * disk->sync_ms);
-  while (disk->is_stalled) usleep(5000);
+  if (is_main_thread && is_turn_watched) ++loop_syncs;
+  if (control->sync_ms > 0) usleep(1000 * control->sync_ms);
+  while (control->is_stalled) usleep(5000);
 }
 
 // Reads the number of the line that matches a format of scanf.
@@ -49,11 +67,12 @@ long FieldOf(const char* path, const char* format) {
 }
 
 [[gnu::constructor]] void Begin() {
-  const int file = open(getenv("PROBE_DISK"), O_RDONLY);
-  void* const mapped = mmap(nullptr, sizeof(Disk), PROT_READ, MAP_SHARED, file, 0);
+  const int file = open(getenv("PROBE_CONTROL"), O_RDONLY);
+  void* const mapped = mmap(nullptr, sizeof(Control), PROT_READ, MAP_SHARED, file, 0);
   if (mapped == MAP_FAILED) abort();
   close(file);
-  disk = static_cast<Disk*>(mapped);
+  control = static_cast<Control*>(mapped);
+  is_main_thread = true;
   alarm(atoi(getenv("PROBE_SECONDS_MAX")));
 }
 
@@ -61,9 +80,10 @@ long FieldOf(const char* path, const char* format) {
   FILE* const file = fopen(getenv("PROBE_REPORTS"), "a");
   if (file == nullptr) abort();
   const char* const io = "/proc/self/io";
-  fprintf(file, "%ld %ld %ld %ld %ld %ld\n", FieldOf(io, "write_bytes: %ld"),
+  fprintf(file, "%ld %ld %ld %ld %ld %ld %ld %ld\n", FieldOf(io, "write_bytes: %ld"),
           FieldOf(io, "rchar: %ld"), FieldOf(io, "read_bytes: %ld"), syncs.load(),
-          FieldOf("/proc/self/status", "VmHWM: %ld"), clock() / (CLOCKS_PER_SEC / 1000));
+          FieldOf("/proc/self/status", "VmHWM: %ld"), clock() / (CLOCKS_PER_SEC / 1000),
+          loop_syncs, longest_turn_us);
   fclose(file);
 }
 
@@ -80,7 +100,7 @@ extern "C" long syscall(long number, ...) noexcept {
   va_end(list);
 
   // An asynchronous write cannot be delayed here. Without Linux AIO, varve writes in a thread.
-  if (number == SYS_io_setup && disk->sync_ms > 0) {
+  if (number == SYS_io_setup && control->sync_ms > 0) {
     errno = ENOSYS;
     return -1;
   }
@@ -90,6 +110,19 @@ extern "C" long syscall(long number, ...) noexcept {
   for (long i = 0; number == SYS_io_submit && i < result; ++i) {
     if ((reinterpret_cast<iocb**>(args[2])[i]->aio_rw_flags & RWF_DSYNC) != 0) ++syncs;
   }
+  return result;
+}
+
+extern "C" int epoll_pwait(int poller, epoll_event* events, int count, int timeout_ms,
+                           const sigset_t* signals) {
+  static const auto real = reinterpret_cast<decltype(&epoll_pwait)>(dlsym(RTLD_NEXT, "epoll_pwait"));
+  if (!is_main_thread) return real(poller, events, count, timeout_ms, signals);
+  if (is_turn_watched) {
+    longest_turn_us = std::max(longest_turn_us, ThreadProcessorMicros() - turn_start_us);
+  }
+  const int result = real(poller, events, count, timeout_ms, signals);
+  is_turn_watched = control->watches_turns != 0;
+  if (is_turn_watched) turn_start_us = ThreadProcessorMicros();
   return result;
 }
 

@@ -1,7 +1,7 @@
 // Measures processes from outside with probe.cc, and slows their disk down.
 
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 
 /** A process that runs for longer gets SIGALRM, so that one that hangs fails its program. */
@@ -33,7 +33,7 @@ export function compileProbe(directory) {
 
 export class Probe {
   #library
-  #disk
+  #control
   #reports
 
   /**
@@ -42,19 +42,19 @@ export class Probe {
    */
   constructor(library, directory) {
     this.#library = library
-    this.#disk = join(directory, 'disk')
+    this.#control = join(directory, 'control')
     this.#reports = join(directory, 'reports')
   }
 
   /** Forgets the processes so far, and restores the disk's speed. It must be called before the first process. */
   reset() {
-    writeFileSync(this.#disk, new Uint8Array(2))
+    writeFileSync(this.#control, new Uint8Array(3))
     writeFileSync(this.#reports, '')
   }
 
   /** The words to put before a command, so that it is measured. Its process keeps its id. */
   get prefix() {
-    const files = [`LD_PRELOAD=${this.#library}`, `PROBE_DISK=${this.#disk}`, `PROBE_REPORTS=${this.#reports}`]
+    const files = [`LD_PRELOAD=${this.#library}`, `PROBE_CONTROL=${this.#control}`, `PROBE_REPORTS=${this.#reports}`]
     // Node.js would parse the certificates at each start, and the code cache would favour a build that has run before.
     return [
       'env',
@@ -72,22 +72,35 @@ export class Probe {
    * @param {{ syncMs: number, isStalled?: boolean }} disk
    */
   slowDown({ syncMs, isStalled = false }) {
-    writeFileSync(this.#disk, Uint8Array.of(syncMs, Number(isStalled)), { flag: 'r+' })
+    writeFileSync(this.#control, Uint8Array.of(syncMs, Number(isStalled)), { flag: 'r+' })
   }
 
-  /** What the processes that have exited have used together. The memory is that of the largest one. */
+  /**
+   * The turns of the event loops that begin while this is true count for `turnMs` and `loopSyncs`.
+   *
+   * @param {boolean} isOn
+   */
+  watchTurns(isOn) {
+    const file = openSync(this.#control, 'r+')
+    writeSync(file, Uint8Array.of(Number(isOn)), 0, 1, 2)
+    closeSync(file)
+  }
+
+  /** What the processes that have exited have used together. The memory and the turn are the largest of any. */
   usage() {
     const lines = readFileSync(this.#reports, 'utf8').split('\n').filter(Boolean)
     if (lines.length === 0)
       throw new Error(`No process has loaded ${this.#library}. Choose a --directory without spaces and without noexec.`)
-    const usage = { writtenMB: 0, readMB: 0, diskReadMB: 0, syncs: 0, peakMiB: 0, cpuMs: 0 }
+    const usage = { writtenMB: 0, readMB: 0, diskReadMB: 0, syncs: 0, loopSyncs: 0, peakMiB: 0, turnMs: 0, cpuMs: 0 }
     for (const line of lines) {
-      const [writtenBytes, readBytes, diskReadBytes, syncs, peakKiB, cpuMs] = line.split(' ').map(Number)
+      const [writtenBytes, readBytes, diskReadBytes, syncs, peakKiB, cpuMs, loopSyncs, turnUs] = line.split(' ').map(Number)
       usage.writtenMB += writtenBytes / 1e6
       usage.readMB += readBytes / 1e6
       usage.diskReadMB += diskReadBytes / 1e6
       usage.syncs += syncs
       usage.peakMiB = Math.max(usage.peakMiB, peakKiB / 1024)
+      usage.loopSyncs += loopSyncs
+      usage.turnMs = Math.max(usage.turnMs, turnUs / 1000)
       usage.cpuMs += cpuMs
     }
     return usage

@@ -1,18 +1,24 @@
 // Decides which figures of a program are clearly worse than on the baseline, and how often the program runs for that.
 
-import { hundredths, limit } from '../../support/report.mjs'
+import { hundredths, isTimeLimit, limit } from '../../support/report.mjs'
 
-/** A figure is clearly worse if it exceeds the baseline's both by this ratio and by this difference. */
+/**
+ * A figure is clearly worse if it exceeds the baseline's both by this ratio and by this difference. `turnMs` is no
+ * `isTime`, so that it decides in the release check too: no count shows a longer turn, and other processes change the
+ * processor time of a thread little.
+ */
 export const tolerances = {
   writtenMB: { ratio: 1.5, difference: 2 },
   readMB: { ratio: 1.5, difference: 5 },
   diskReadMB: { ratio: 1.5, difference: 10 },
   syncs: { ratio: 1.5, difference: 20 },
+  loopSyncs: { ratio: 1.5, difference: 5 },
   peakMiB: { ratio: 1.3, difference: 20 },
-  cpuMs: { ratio: 1.3, difference: 150 },
-  totalMs: { ratio: 1.5, difference: 500 },
-  closeMs: { ratio: 2, difference: 250 },
-  waitMs: { ratio: 2, difference: 100 },
+  turnMs: { ratio: 1.5, difference: 15 },
+  cpuMs: { ratio: 1.3, difference: 150, isTime: true },
+  totalMs: { ratio: 1.5, difference: 500, isTime: true },
+  closeMs: { ratio: 2, difference: 250, isTime: true },
+  waitMs: { ratio: 1.5, difference: 30, isTime: true },
   failed: { ratio: 1.5, difference: 0 }
 }
 
@@ -102,13 +108,14 @@ export function limitsOf(comparisons) {
     verdicts
       .filter(({ verdict }) => verdict !== 'ok')
       .map(({ figure, baseline, checkout, most, reason }) => ({
-        ...limit(`${program}: ${figure}`, checkout, most, ''),
+        ...limit(`${program}: ${figure}`, checkout, most, tolerances[figure].isTime ? 'ms' : ''),
         note: `the baseline has ${baseline}${reason === undefined ? '' : `; a listed cost: ${reason}`}`
       }))
   )
+  const worse = figures.filter((one) => !one.met && !isTimeLimit(one))
   return [
     ...figures,
-    limit('figures that are clearly worse', figures.filter(({ met }) => !met).length, 0, ''),
+    limit('other figures than times that are clearly worse', worse.length, 0, ''),
     limit('programs that failed', comparisons.filter(({ failure }) => failure).length, 0, '')
   ]
 }

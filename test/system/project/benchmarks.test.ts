@@ -138,6 +138,26 @@ describe.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('r
     for (const syncMs of [0, 1]) expect(Math.floor(syncsOf(200, syncMs) / 100)).toBe(2)
   })
 
+  test('the probe finds the longest turn and the syncs of the event loop, only while it watches', () => {
+    const probe = new Probe(compileProbe(directory.path), directory.path)
+    const program = `const usedMs = () => (process.threadCpuUsage().user + process.threadCpuUsage().system) / 1000
+      const file = fs.openSync(process.argv[1], 'w')
+      setTimeout(() => setImmediate(() => {
+        for (const endMs = usedMs() + 100; usedMs() < endMs; );
+        fs.fsyncSync(file)
+        fs.fsync(file, () => {})
+      }), 1)`
+    const usageOf = (isWatched: boolean) => {
+      probe.reset()
+      probe.watchTurns(isWatched)
+      const [command = '', ...args] = [...probe.prefix, process.execPath, '-e', program]
+      execFileSync(command, [...args, at('synced')])
+      return probe.usage()
+    }
+    expect(usageOf(false)).toMatchObject({ syncs: 2, loopSyncs: 0, turnMs: 0 })
+    expect(usageOf(true)).toMatchObject({ syncs: 2, loopSyncs: 1, turnMs: expect.toSatisfy((ms) => ms > 80) })
+  })
+
   test('it reports the programs that fail on the chosen build, and goes on', async () => {
     mkdirSync(at('broken/dist/lib'), { recursive: true })
     writeFileSync(at('broken/dist/lib/index.js'), 'throw new Error("This build is broken.")')
