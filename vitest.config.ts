@@ -38,6 +38,7 @@ const isolated = [
 const system = 'test/system/**/*.test.ts'
 const long = 'test/long/**/*.test.ts'
 const tidy = 'test/tidy.test.ts'
+const timing = 'test/support/processor-time.ts'
 const setup = 'test/support/setup.ts'
 /** Most tests are too short to repay V8's work on other threads. The system tests run with its defaults. */
 const shortRunFlags = ['--no-flush-bytecode', '--single-threaded-gc', '--min-semi-space-size=16']
@@ -46,7 +47,7 @@ if (!isLong) shortRunFlags.push('--no-turbo-inlining')
 const tier = process.env['VARVE_TIER']
 const outsideTier = filesOutside(tier)
 const project = (name: string, include: string[], { exclude = [], ...options }: TestProjectOptions = {}) => ({
-  test: { name, include, exclude: [...exclude, ...outsideTier], setupFiles: [setup], ...options }
+  test: { name, include, exclude: [...exclude, ...outsideTier], setupFiles: [timing, setup], ...options }
 })
 
 export default defineConfig({
@@ -58,13 +59,15 @@ export default defineConfig({
         exclude: [...isolated, system, long, tidy],
         isolate: false,
         execArgv: shortRunFlags,
-        setupFiles: ['test/support/shared-setup.ts', setup]
+        setupFiles: [timing, 'test/support/shared-setup.ts', setup]
       }),
       project('system', [system], { globalSetup: ['test/support/buckets/seaweed.ts'] }),
       project('long', [long]),
       project('tidy', [tidy])
     ],
-    tags: [{ name: 'long', description: 'Only `npm run test:long` runs it.', skip: !runsTagged }],
+    tags: [{ name: 'long', description: 'Only the release check and `npm run test:long` run it.' }],
+    // A tag with `skip` would not do, because `test.runIf(true)` overrides that.
+    ...(!runsTagged && { tagsFilter: ['!long'] }),
     ...(!runsUntagged && { tagsFilter: ['long'] }),
     // The cache keeps the resolved imports of a test, which depend on VARVE_SOURCES. Its key lacks that variable.
     fsModuleCache: !usesSources,

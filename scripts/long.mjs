@@ -7,7 +7,7 @@
 //   npm run test:long -- --list                only prints the parts; with --json, their names
 //   VARVE_SEED=7 npm run test:long             the same run again
 //
-//   npm run test:long -- --release             the release check, which takes at least an hour and resumes after an interruption
+//   npm run test:long -- --release             the steps of the release check that have no result for the present code
 //   npm run test:long -- --release docker      only its steps whose name contains one of the words
 //   npm run test:long -- --release --list      only prints its steps; takes --json
 //   npm run test:long -- --release --status    only says whether this commit has passed it; takes --json
@@ -16,7 +16,6 @@
 // and the output of the release check. The campaigns write their figures to .setup/long/.
 import { parseArgs } from 'node:util'
 import { runParts } from './long/parts.mjs'
-import { runReleaseCheck } from './long/release/command.mjs'
 import { helpIfAsked } from './support/help.mjs'
 
 helpIfAsked(import.meta.url)
@@ -25,4 +24,8 @@ const { values: options, positionals: words } = parseArgs({
   options: { release: flag, status: flag, list: flag, json: flag },
   allowPositionals: true
 })
-process.exitCode = options.release || options.status ? await runReleaseCheck(words, options) : runParts(words, options)
+if (options.release || options.status) {
+  // It needs the installed packages, and the nightly workflow lists the parts without them.
+  const { runReleaseCheck } = await import('./long/release/command.mjs')
+  process.exitCode = await runReleaseCheck(words, options)
+} else process.exitCode = runParts(words, options)

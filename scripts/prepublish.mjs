@@ -5,6 +5,8 @@ import { run } from './support/project.mjs'
 
 helpIfAsked(import.meta.url)
 const checks = [
+  // The results of the release check belong to the built code.
+  ['scripts/setup.mjs'],
   ['scripts/prebuilds.mjs', '--check'],
   ['scripts/long.mjs', '--release', '--status']
 ]

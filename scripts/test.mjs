@@ -5,12 +5,14 @@
 //   npm run test:system                 test/system/: processes, sockets, clients, the browser, kills and power cuts
 //   npm test -- test/lib/bytes          only the named files or folders, of any kind (any argument of `vitest run`)
 //
-// In CI the run fails if a test is skipped that test/skips.txt does not list.
+// In CI the run fails if a test is skipped that test/skips.txt does not list. A whole tier also names the files that
+// take longer than test/times.json says.
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { helpIfAsked } from './support/help.mjs'
 import { certificatesOnlyForNpm, ensureScratch, inCi, inRoot, readList, runTool } from './support/project.mjs'
 import { readSkips } from './support/skips.mjs'
+import { reportRun } from './support/times.ts'
 
 helpIfAsked(import.meta.url)
 const failuresShownMax = 10
@@ -24,7 +26,7 @@ const skipReport = process.env.VARVE_SKIP_REPORT || join(reports, 'skips.jsonl')
 /** The counts that vitest has left. A failure without a failed test counts as one. */
 function resultOf(status) {
   const counts = existsSync(summary) ? JSON.parse(readFileSync(summary, 'utf8')) : {}
-  const result = { passed: 0, failed: 0, skipped: 0, failures: [], ...counts }
+  const result = { passed: 0, failed: 0, skipped: 0, failures: [], times: {}, ...counts }
   if (status === 0 || result.failed > 0) return result
   return { ...result, failed: 1, failures: [`vitest ended with ${status}; the cause is above`] }
 }
@@ -64,7 +66,10 @@ function summarize(result, skips) {
   return counts
 }
 
-const counts = summarize(runVitest(), readSkips(skipReport))
+const result = runVitest()
+if (args.length === 0) reportRun(tier, { kind: 'ci', times: result.times })
+const counts = summarize(result, readSkips(skipReport))
 rmSync(reports, { recursive: true })
-if (process.env.VARVE_TEST_SUMMARY) writeFileSync(process.env.VARVE_TEST_SUMMARY, `${JSON.stringify(counts)}\n`)
+if (process.env.VARVE_TEST_SUMMARY)
+  writeFileSync(process.env.VARVE_TEST_SUMMARY, `${JSON.stringify({ ...counts, times: result.times })}\n`)
 process.exit(counts.failed === 0 ? 0 : 1)

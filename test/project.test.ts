@@ -111,6 +111,6 @@ describe('a skip', () => {
     })
     expect({ status, stderr }).toMatchObject({ status: 0 })
     expect(JSON.parse(readFileSync(report, 'utf8'))).toEqual({ name: 'a moon', reason: 'needs a moon' })
-    expect(JSON.parse(readFileSync(summary, 'utf8'))).toEqual({ passed: 1, failed: 0, skipped: 1, failures: [] })
+    expect(JSON.parse(readFileSync(summary, 'utf8'))).toMatchObject({ passed: 1, failed: 0, skipped: 1, failures: [] })
   })
 })

@@ -316,7 +316,6 @@ describe('tiers of tests', () => {
       ...Object.values(features),
       longOnly,
       releaseCheck.privileged,
-      releaseCheck.slow,
       releaseCheck.alone,
       releaseCheck.campaigns,
       ...Object.values(longParts).flatMap((part) => part.tests ?? [])

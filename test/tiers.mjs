@@ -81,6 +81,9 @@ export const longOnly = `long/
   system/shards/index-clients system/shards/indexes system/shards/links system/shards/local system/shards/operations
   system/shards/open-import system/shards/socket system/shards/varve-client system/shards/without-etcd`
 
+/** These stay out of CI however cheap they are: they quote the text of the sources, or need the build of a release. */
+const neverInCi = 'long/ system/beside-release/'
+
 /**
  * The parts of `npm run test:long`. Each may take 30 minutes on two cores. A file belongs to the first part that names
  * it. `programs` are scripts with their arguments.
@@ -169,21 +172,17 @@ export const releaseCheck = {
     system/cluster/disk-full system/cluster/partition system/cluster/power-cut system/deploy/volume
     system/library/disk-full system/library/failing-sync system/library/file-systems system/library/full-queue
     system/library/power-cut system/library/refused-calls system/processes/accounts`,
-  /** These files take minutes, so they start before the others of their kind. */
-  slow: `system/operations/alerts system/operations/archive system/project/benchmarks
-    system/released/shards-upgrade system/library/metamorphic long/library-mutants long/production-mutants
-    lib/campaigns/lifetimes/`,
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
   alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/languages
     system/server/console-browser`,
   /** Each runs alone, after the tests. */
   programs: [
     'scripts/check-docker.mjs',
-    'bench/run.mjs elections --only=load --rounds=10',
-    'bench/run.mjs archive --only=loss,cluster --count=3',
-    'bench/run.mjs regressions'
+    'bench/run.mjs elections --only=load --rounds=10 --report-times',
+    'bench/run.mjs archive --only=loss,cluster --count=3 --report-times',
+    'bench/run.mjs regressions --report-times'
   ],
-  /** The campaigns against loss of data, which run in turn with new seeds for the rest of the hour. */
+  /** The campaigns against loss of data. Each runs once, whole and with its fixed seeds. */
   campaigns: `lib/campaigns/crash lib/campaigns/mixed-model system/library/metamorphic
     system/library/kill system/library/power-cut
     system/library/campaigns/faults system/library/campaigns/short-writes system/library/campaigns/damage
@@ -243,3 +242,7 @@ export const longPartOf = (path) => Object.keys(longParts).find((name) => isIn(l
 /** The files that a run of a tier leaves out. Without a tier it is none. */
 export const filesOutside = (tier) =>
   tier === undefined ? [] : [...testFiles.filter((path) => !tiers[tier].includes(path)), 'test/tidy.test.ts']
+
+/** Whether CI leaves out tests of this file, and only because of their time. */
+export const isLeftOutForItsTime = (path) =>
+  testFiles.includes(path) && (isLongOnly(path) || hasTaggedTests(path)) && !isIn(neverInCi)(path)

@@ -1,22 +1,27 @@
-// Prints the slowest files. Writes the numbers of passed, failed and skipped tests, and the names of the failed ones, to
-// the file VARVE_TEST_SUMMARY, for scripts/test.mjs and `.ci/run`.
+// Prints the slowest files. Writes the numbers of passed, failed and skipped tests, the names of the failed ones, and the
+// processor times of the files to the file VARVE_TEST_SUMMARY, for scripts/test.mjs and `.ci/run`.
 import { writeFileSync } from 'node:fs'
 import type { Reporter, TestCase, TestModule } from 'vitest/node'
+import type { Times } from '../../scripts/support/times.ts'
 import { hasTaggedTests } from '../tiers.mjs'
 import { runsTagged, runsUntagged } from './campaign.ts'
 
 const slowestShown = 20
 
+const secondsOf = (module: TestModule): number => module.meta().processorSeconds ?? 0
+
 function printSlowest(modules: readonly TestModule[]): void {
-  const timed = modules.map((module) => {
-    const { setupDuration, collectDuration, duration } = module.diagnostic()
-    return { path: module.relativeModuleId, seconds: (setupDuration + collectDuration + duration) / 1000 }
-  })
-  const total = timed.reduce((sum, { seconds }) => sum + seconds, 0)
-  console.log(`The slowest of ${timed.length} files, which took ${Math.round(total)} s together:`)
-  for (const { path, seconds } of timed.sort((a, b) => b.seconds - a.seconds).slice(0, slowestShown))
-    console.log(`${seconds.toFixed(1).padStart(7)} s  ${path}`)
+  const total = modules.reduce((sum, module) => sum + secondsOf(module), 0)
+  console.log(`The slowest of ${modules.length} files, which took ${Math.round(total)} s of processor time together:`)
+  for (const module of modules.toSorted((a, b) => secondsOf(b) - secondsOf(a)).slice(0, slowestShown))
+    console.log(`${secondsOf(module).toFixed(1).padStart(7)} s  ${module.relativeModuleId}`)
 }
+
+/** A file that has failed or skipped all its tests has not done its usual work. */
+const timesOf = (modules: readonly TestModule[]): Times =>
+  Object.fromEntries(
+    modules.filter((one) => one.state() === 'passed').map((one) => [one.relativeModuleId, secondsOf(one)])
+  )
 
 const isTagged = (test: TestCase): boolean => test.tags.includes('long')
 
@@ -29,7 +34,7 @@ export default class SummaryReporter implements Reporter {
     if (modules.length > slowestShown) printSlowest(modules)
     const path = process.env['VARVE_TEST_SUMMARY']
     if (!path) return
-    const summary = { passed: 0, failed: 0, skipped: 0, failures: [] as string[] }
+    const summary = { passed: 0, failed: 0, skipped: 0, failures: [] as string[], times: timesOf(modules) }
     for (const module of modules) {
       // An error outside of tests, for example in an import or a hook, counts as one failure.
       if (module.errors().length > 0) summary.failures.push(module.relativeModuleId)

@@ -1,23 +1,8 @@
-// Decides which steps of the release check are still to run, runs them side by side, and gives the verdict.
-import { randomInt } from 'node:crypto'
+// Runs the steps of the release check side by side, and gives the verdict.
 
-/** @typedef {import('./plan.mjs').Plan} Plan */
 /** @typedef {import('./plan.mjs').Step} Step */
 /** @typedef {import('./results.mjs').Results} Results */
-
-/**
- * Yields the steps that have not passed, then the seeds that have failed, and then new seeds.
- *
- * @type {(plan: Plan, results: Results) => Generator<Step>}
- */
-export function* stepsLeft({ steps, campaigns, minutes }, results) {
-  yield* steps.filter((step) => !results.hasPassed(step))
-  const seeded = results.latest.filter(({ seed }) => seed !== undefined)
-  for (const { name, seed, faults } of seeded)
-    if (faults.length > 0) yield { ...campaigns.find((step) => step.name === name), seed }
-  for (let turn = seeded.length; turn < campaigns.length || results.minutes < minutes; turn++)
-    yield { ...campaigns[turn % campaigns.length], seed: randomInt(2 ** 32) }
-}
+/** @typedef {import('./step.mjs').Result} Result */
 
 /**
  * Starts the steps in their order.
@@ -38,26 +23,38 @@ export async function runSideBySide(steps, runningMax, run) {
 }
 
 /**
- * @param {Plan} plan
+ * The time during which at least one step ran. The pause before a check resumes does not count.
+ *
+ * @param {Result[]} results
+ */
+function minutesOf(results) {
+  let totalMs = 0
+  let countedUntilMs = 0
+  for (const { startedMs, seconds } of results.toSorted((a, b) => a.startedMs - b.startedMs)) {
+    const endMs = Math.max(countedUntilMs, startedMs + seconds * 1000)
+    totalMs += endMs - Math.max(countedUntilMs, startedMs)
+    countedUntilMs = endMs
+  }
+  return totalMs / 60_000
+}
+
+/**
+ * @param {Step[]} steps
  * @param {Results} results
  */
-export function verdictOf(plan, results) {
-  const { commit, all, latest, minutes } = results
-  const missing = plan.steps.filter((step) => results.latestOf(step) === undefined).map(({ name }) => name)
-  const failed = latest.filter(({ faults }) => faults.length > 0)
-  const newSeeds = latest.filter(({ seed }) => seed !== undefined).length
-  const isComplete = missing.length === 0 && newSeeds >= plan.campaigns.length && minutes >= plan.minutes
+export function verdictOf(steps, results) {
+  const counted = steps.flatMap((step) => results.of(step) ?? [])
+  const failed = counted.filter(({ faults }) => faults.length > 0)
+  const missing = steps.filter((step) => results.isDue(step)).map(({ name }) => name)
   return {
-    commit,
-    hasPassed: isComplete && failed.length === 0,
-    minutes,
-    steps: plan.steps.length - missing.length,
-    newSeeds,
-    passedTests: latest.reduce((sum, { counts }) => sum + (counts?.passed ?? 0), 0),
-    skips: [...new Set(latest.flatMap(({ skips }) => skips))],
+    hasPassed: missing.length === 0 && failed.length === 0,
+    minutes: minutesOf(counted),
+    steps: steps.length - missing.length,
+    passedTests: counted.reduce((sum, { counts }) => sum + (counts?.passed ?? 0), 0),
+    skips: [...new Set(counted.flatMap(({ skips }) => skips))],
+    remarks: counted.flatMap(({ remarks }) => remarks),
     missing,
     failed,
-    /** These failures did not occur again when their step was repeated. */
-    flaky: all.filter((result) => result.faults.length > 0 && results.hasPassed(result))
+    incomplete: counted.filter(({ faults, omissions }) => faults.length === 0 && omissions.length > 0)
   }
 }

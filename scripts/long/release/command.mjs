@@ -2,8 +2,10 @@
 import { availableParallelism } from 'node:os'
 import { join, relative } from 'node:path'
 import { commit } from '../../support/commit.mjs'
-import { root, scratch } from '../../support/project.mjs'
-import { runSideBySide, stepsLeft, verdictOf } from './check.mjs'
+import { root, run, scratch } from '../../support/project.mjs'
+import { reportRun } from '../../support/times.ts'
+import { runSideBySide, verdictOf } from './check.mjs'
+import { Fingerprints } from './fingerprints.ts'
 import { planOfRelease } from './plan.mjs'
 import { Results } from './results.mjs'
 import { interruptSteps, runStep } from './step.mjs'
@@ -13,27 +15,40 @@ import { interruptSteps, runStep } from './step.mjs'
 
 const command = 'npm run test:long -- --release'
 
+const directory = join(scratch, 'long', 'release')
+
 /** @param {Result} result */
-function textOf({ name, seed, seconds, faults, log }) {
-  const title = `${seconds.toFixed(0).padStart(4)} s  ${name}${seed === undefined ? '' : `, seed ${seed}`}`
-  if (faults.length === 0) return `passed ${title}`
-  const again = seed === undefined ? `${command} '${name}'` : `VARVE_SEED=${seed} npm test -- ${name}`
-  return [`FAILED ${title}`, ...faults, `Output: ${relative(root, log)}`, `Repeat: ${again}`].join('\n    ')
+const hasPassed = ({ faults, omissions }) => faults.length + omissions.length === 0
+
+/** @param {Result} result */
+function textOf(result) {
+  const { name, seconds, faults, omissions, log } = result
+  const title = `${seconds.toFixed(0).padStart(4)} s  ${name}`
+  if (hasPassed(result)) return `passed ${title}`
+  const lines = [...faults, ...omissions, `Output: ${relative(root, log)}`, `Repeat: ${command} '${name}'`]
+  return [`${faults.length > 0 ? 'FAILED' : 'INCOMPLETE'} ${title}`, ...lines].join('\n    ')
 }
 
 /** @param {ReturnType<typeof verdictOf>} verdict */
-function printVerdict({ commit, hasPassed, minutes, steps, newSeeds, passedTests, skips, missing, failed, flaky }) {
-  if (flaky.length > 0) console.log(`\nThese steps passed only when repeated:\n${flaky.map(textOf).join('\n')}`)
-  if (failed.length > 0) console.log(`\n${failed.map(textOf).join('\n')}`)
+function printVerdict({ minutes, steps, passedTests, skips, remarks, missing, failed, incomplete }) {
+  if (remarks.length > 0) console.log(`\nThese times decide nothing:\n${remarks.join('\n')}`)
+  for (const result of [...incomplete, ...failed]) console.log(`\n${textOf(result)}`)
   if (skips.length > 0) console.log(`\nSkipped: ${skips.join(', ')}`)
   console.log(
-    `\n${steps} of ${steps + missing.length} steps and ${newSeeds} campaigns with a new seed ran in ${minutes.toFixed(1)} minutes.`,
+    `\n${steps} of ${steps + missing.length} steps ran in ${minutes.toFixed(1)} minutes.`,
     `${passedTests} tests passed, and ${failed.length} steps failed.`
   )
-  const outcome = hasPassed
-    ? 'has passed the release check'
-    : `has not passed the release check. "${command}" resumes it`
-  console.log(`Commit ${commit.slice(0, 8)} ${outcome}.`)
+  const advice = [
+    ...(missing.length > 0 ? [`"${command}" runs the missing steps.`] : []),
+    ...(failed.length > 0
+      ? [
+          'A failure counts until the code or the test has changed.',
+          `If the machine has caused it, delete ${relative(root, directory)} and begin again.`
+        ]
+      : [])
+  ]
+  const outcome = advice.length === 0 ? 'has passed' : 'has not passed'
+  console.log(`Commit ${commit().slice(0, 8)} ${outcome} the release check.`, ...advice)
 }
 
 /** @type {(sentence: string) => never} */
@@ -43,18 +58,34 @@ function stop(sentence) {
   process.exit(2)
 }
 
-/** @type {(steps: Iterable<Step>, results: Results) => Promise<void>} */
-function runAndRecord(steps, results) {
+/**
+ * Resolves to whether all of these runs have passed.
+ *
+ * @type {(steps: Step[], results: Results) => Promise<boolean>}
+ */
+async function runAndRecord(steps, results) {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.once(signal, () => stop(`\nThe check was interrupted. "${command}" resumes it.`))
+  const state = commit()
+  const ended = []
   // Many tests wait for an election or a disk, so one more runs than there are cores.
-  return runSideBySide(steps, availableParallelism() + 1, async (step) => {
+  await runSideBySide(steps, availableParallelism() + 1, async (step) => {
     if (step.isAlone) console.log(`Running ${step.name} alone …`)
     const result = await runStep(step, results.directory)
-    if (commit() !== results.commit) stop(`The clone has changed while ${step.name} ran. "git status" shows how.`)
-    results.add(result)
-    console.log(`${results.minutes.toFixed(1).padStart(5)} min  ${textOf(result)}`)
+    if (commit() !== state) stop(`The clone has changed while ${step.name} ran. "git status" shows how.`)
+    results.add(step, result)
+    console.log(`${String(ended.push(result)).padStart(3)}/${steps.length}  ${textOf(result)}`)
   })
+  return ended.every(hasPassed)
+}
+
+/** @type {(steps: Step[], results: Results) => Promise<void>} */
+async function runWhole(steps, results) {
+  const due = steps.filter((step) => results.isDue(step))
+  // Steps would build the release themselves, but then fail for good if the registry cannot be reached.
+  if (due.length > 0 && run(process.execPath, ['scripts/releases.mjs']) !== 0) process.exit(2)
+  await runAndRecord(due, results)
+  reportRun('release', { kind: 'release', times: Object.assign({}, ...steps.map((step) => results.of(step).times)) })
 }
 
 /**
@@ -64,25 +95,24 @@ function runAndRecord(steps, results) {
  * @param {{ list?: boolean, status?: boolean, json?: boolean }} options
  */
 export async function runReleaseCheck(words, { list, status, json }) {
-  const plan = planOfRelease()
-  const unknown = words.find((word) => !plan.steps.some(({ name }) => name.includes(word)))
+  const steps = planOfRelease()
+  const unknown = words.find((word) => !steps.some(({ name }) => name.includes(word)))
   if (unknown !== undefined) stop(`No step has "${unknown}" in its name. "${command} --list" prints the steps.`)
-  const chosen = plan.steps.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
+  const chosen = steps.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
   if (list) {
     const names = chosen.map(({ name }) => name)
     console.log(json ? JSON.stringify(names) : names.join('\n'))
     return 0
   }
-  const results = new Results(join(scratch, 'long', 'release'), commit())
-  if (words.length > 0 && !status) {
-    await runAndRecord(chosen, results)
-    return chosen.every((step) => results.hasPassed(step)) ? 0 : 1
-  }
-  if (!/^[0-9a-f]+$/.test(results.commit))
-    stop('The release check is recorded for a commit. Run it in a clone whose changes are all committed.')
-  if (!status) await runAndRecord(stepsLeft(plan, results), results)
-  const verdict = verdictOf(plan, results)
-  if (json) console.log(JSON.stringify(verdict))
+  const isPart = words.length > 0 && !status
+  if (!isPart && !/^[0-9a-f]+$/.test(commit()))
+    stop('The release check judges a commit. Run it in a clone whose changes are all committed.')
+  const fingerprints = new Fingerprints(root)
+  const results = new Results(directory, new Map(steps.map((step) => [step, fingerprints.of(step)])))
+  if (isPart) return (await runAndRecord(chosen, results)) ? 0 : 1
+  if (!status) await runWhole(steps, results)
+  const verdict = verdictOf(steps, results)
+  if (json) console.log(JSON.stringify({ commit: commit(), ...verdict }))
   else printVerdict(verdict)
   return verdict.hasPassed ? 0 : 1
 }

@@ -1,13 +1,6 @@
 // The steps of the release check, in their order. test/tiers.mjs has the lists from which they follow.
-import {
-  entriesOf,
-  hasTaggedTests,
-  isIn,
-  isLongOnly,
-  longParts,
-  releaseCheck,
-  testFiles
-} from '../../../test/tiers.mjs'
+import { entriesOf, hasTaggedTests, isIn, isLongOnly, releaseCheck, testFiles } from '../../../test/tiers.mjs'
+import { storedTimes } from '../../support/times.ts'
 
 /**
  * One process of the check.
@@ -17,47 +10,32 @@ import {
  * @property {string[]} args The arguments of Node.js.
  * @property {boolean} isAlone Nothing runs beside it.
  * @property {'too' | 'only'} [tagged] Whether it runs the tests with the tag `long` beside the others, or only them.
- * @property {number} [seed] Without it, each test takes its fixed seed.
  */
 
-/**
- * @typedef {object} Plan
- * @property {Step[]} steps Each of them has to pass.
- * @property {Step[]} campaigns They run in turn with new seeds: once, and then until the check has taken its `minutes`.
- * @property {number} minutes
- */
-
-const isPrivileged = isIn(releaseCheck.privileged)
-const isSlow = isIn(releaseCheck.slow)
+const isNamed = isIn(`${releaseCheck.privileged} ${releaseCheck.campaigns}`)
+const runsWhole = (path) => isLongOnly(path) || isNamed(path)
 const isAlone = isIn(releaseCheck.alone)
-const hasMutants = isIn(longParts.mutants.tests)
 
 /** @type {(line: string) => Step} */
 const programStep = (line) => ({ name: line, args: entriesOf(line), isAlone: true })
 
 /** @type {(path: string) => Step} */
-const fileStep = (path) => ({ name: path, args: ['scripts/test.mjs', path], isAlone: isAlone(path) })
+const fileStep = (path) => ({
+  name: path,
+  args: ['scripts/test.mjs', path],
+  isAlone: isAlone(path),
+  tagged: runsWhole(path) ? 'too' : 'only'
+})
 
-/** @param {string} path */
-function rankOf(path) {
-  if (isAlone(path)) return 4
-  return (hasMutants(path) ? 2 : 0) + (isSlow(path) ? 0 : 1)
-}
-
-/** @type {(paths: string[]) => Step[]} */
-const fileSteps = (paths) => paths.toSorted((a, b) => rankOf(a) - rankOf(b)).map(fileStep)
-
-/** @returns {Plan} */
+/**
+ * The slowest files start first, so that no core is idle while the last one runs.
+ *
+ * @returns {Step[]}
+ */
 export function planOfRelease() {
-  const runsWhole = (path) => isLongOnly(path) || isPrivileged(path)
-  const leftOutByCi = fileSteps(testFiles.filter((path) => runsWhole(path) || hasTaggedTests(path)))
-  return {
-    steps: [
-      programStep('scripts/releases.mjs'),
-      ...leftOutByCi.map((step) => ({ ...step, tagged: runsWhole(step.name) ? 'too' : 'only' })),
-      ...releaseCheck.programs.map(programStep)
-    ],
-    campaigns: fileSteps(testFiles.filter(isIn(releaseCheck.campaigns))),
-    minutes: 60
-  }
+  const times = storedTimes().release
+  const files = testFiles
+    .filter((path) => runsWhole(path) || hasTaggedTests(path))
+    .toSorted((a, b) => isAlone(a) - isAlone(b) || (times[b] ?? 0) - (times[a] ?? 0))
+  return [...files.map(fileStep), ...releaseCheck.programs.map(programStep)]
 }

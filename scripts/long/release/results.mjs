@@ -1,62 +1,58 @@
-// The results of the release check for one commit. They are stored whenever a step ends, so that the check can resume.
+// The results of the release check. They are stored whenever a step ends, and each holds for as long as its step has the
+// same fingerprint.
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
+/** @typedef {import('./plan.mjs').Step} Step */
 /** @typedef {import('./step.mjs').Result} Result */
 
 export class Results {
-  /**
-   * In the order in which the steps have ended. A step that was repeated has several.
-   *
-   * @type {Result[]}
-   */
-  all
+  /** @type {Record<string, Result>} */
+  #byFingerprint
+  /** @type {Map<Step, string>} */
+  #fingerprints
   #path
 
   /**
-   * @param {string} parent has a directory for each commit
-   * @param {string} commit
+   * @param {string} directory
+   * @param {Map<Step, string>} fingerprints
    */
-  constructor(parent, commit) {
-    this.commit = commit
-    this.directory = join(parent, commit)
-    this.#path = join(this.directory, 'results.json')
-    mkdirSync(this.directory, { recursive: true })
-    this.all = existsSync(this.#path) ? JSON.parse(readFileSync(this.#path, 'utf8')).results : []
+  constructor(directory, fingerprints) {
+    this.directory = directory
+    this.#fingerprints = fingerprints
+    this.#path = join(directory, 'results.json')
+    mkdirSync(directory, { recursive: true })
+    this.#byFingerprint = existsSync(this.#path) ? JSON.parse(readFileSync(this.#path, 'utf8')) : {}
   }
 
-  /** @param {Result} result */
-  add(result) {
-    this.all.push(result)
-    const text = JSON.stringify({ commit: this.commit, results: this.all }, null, 2)
-    writeFileSync(`${this.#path}.new`, `${text}\n`, { flush: true })
+  /**
+   * A failure stays: a step that passes only when it is repeated has a fault that shows now and then.
+   *
+   * @param {Step} step
+   * @param {Result} result
+   */
+  add(step, result) {
+    if (this.of(step)?.faults.length > 0) return
+    this.#byFingerprint[this.#fingerprints.get(step)] = result
+    writeFileSync(`${this.#path}.new`, `${JSON.stringify(this.#byFingerprint, null, 2)}\n`, { flush: true })
     renameSync(`${this.#path}.new`, this.#path)
   }
 
-  /** @param {{ name: string, seed?: number }} step */
-  latestOf({ name, seed }) {
-    return this.all.findLast((result) => result.name === name && result.seed === seed)
+  /**
+   * @param {Step} step
+   * @returns {Result | undefined}
+   */
+  of(step) {
+    return this.#byFingerprint[this.#fingerprints.get(step)]
   }
 
-  /** @param {{ name: string, seed?: number }} step */
-  hasPassed(step) {
-    return this.latestOf(step)?.faults.length === 0
-  }
-
-  /** The latest result of each step. */
-  get latest() {
-    return this.all.filter((result) => this.latestOf(result) === result)
-  }
-
-  /** The time during which at least one step ran. The pause before a check resumes does not count. */
-  get minutes() {
-    let totalMs = 0
-    let countedUntilMs = 0
-    for (const { startedMs, seconds } of this.all.toSorted((a, b) => a.startedMs - b.startedMs)) {
-      const endMs = Math.max(countedUntilMs, startedMs + seconds * 1000)
-      totalMs += endMs - Math.max(countedUntilMs, startedMs)
-      countedUntilMs = endMs
-    }
-    return totalMs / 60_000
+  /**
+   * Whether the step has neither passed nor failed.
+   *
+   * @param {Step} step
+   */
+  isDue(step) {
+    const result = this.of(step)
+    return result === undefined || (result.faults.length === 0 && result.omissions.length > 0)
   }
 }

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { closeSync, existsSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { releaseCheck } from '../../../test/tiers.mjs'
-import { root } from '../../support/project.mjs'
+import { exitNotThere, root } from '../../support/project.mjs'
 import { readSkips } from '../../support/skips.mjs'
 
 /** @typedef {import('./plan.mjs').Step} Step */
@@ -13,12 +13,14 @@ import { readSkips } from '../../support/skips.mjs'
 /**
  * @typedef {object} Result
  * @property {string} name
- * @property {number} [seed]
  * @property {number} startedMs
  * @property {number} seconds
  * @property {Counts} [counts] Missing for a program that does not count its checks.
  * @property {string[]} skips
- * @property {string[]} faults Why the step has failed. It is empty if the step has passed.
+ * @property {string[]} faults Why the step has failed.
+ * @property {string[]} omissions What it could not check on this machine. A step without faults and omissions has passed.
+ * @property {string[]} remarks The times that a benchmark reports.
+ * @property {import('../../support/times.ts').Times} times
  * @property {string} log The file with its output.
  */
 
@@ -30,6 +32,7 @@ const overridden = [
   'CI',
   'VARVE_BENCH_TRIAL',
   'VARVE_LONG',
+  'VARVE_SEED',
   'VARVE_SEEDS',
   'VARVE_SHAPES',
   'VARVE_SOURCES',
@@ -59,10 +62,10 @@ export function interruptSteps() {
 }
 
 /**
- * Returns why the process has failed, or undefined. It ends the processes that are left behind, which would disturb
- * later steps.
+ * Returns the exit code, or says how the process has ended without one. It ends the processes that are left behind, which
+ * would disturb later steps.
  *
- * @type {(args: string[], env: NodeJS.ProcessEnv, log: string) => Promise<string | undefined>}
+ * @type {(args: string[], env: NodeJS.ProcessEnv, log: string) => Promise<number | string>}
  */
 async function runProcess(args, env, log) {
   const output = openSync(log, 'w')
@@ -71,7 +74,7 @@ async function runProcess(args, env, log) {
   groups.add(child.pid)
   try {
     const [code, signal] = await once(child, 'exit', { signal: AbortSignal.timeout(hangMinutes * 60_000) })
-    return code === 0 ? undefined : `It ended with ${signal ?? `the exit code ${code}`}.`
+    return code ?? `It ended with ${signal}.`
   } catch (error) {
     if (error.name !== 'AbortError') throw error
     return `It did not end within ${hangMinutes} minutes.`
@@ -79,6 +82,12 @@ async function runProcess(args, env, log) {
     groups.delete(child.pid)
     signalGroup(child.pid, 'SIGKILL')
   }
+}
+
+/** @type {(end: number | string) => string[]} */
+function faultsOf(end) {
+  if (typeof end === 'string') return [end]
+  return end === 0 || end === exitNotThere ? [] : [`It ended with the exit code ${end}.`]
 }
 
 /** @type {(counts: Counts | undefined, skips: Map<string, string>) => string[]} */
@@ -97,32 +106,33 @@ function omissionsOf(counts, skips) {
  * @param {string} directory receives the output
  * @returns {Promise<Result>}
  */
-export async function runStep({ name, args, tagged, seed }, directory) {
+export async function runStep({ name, args, tagged }, directory) {
   const startedMs = Date.now()
-  const base = join(directory, `${name} ${seed ?? ''} ${startedMs}`.replace(/\W+/g, '-'))
+  const base = join(directory, `${name} ${startedMs}`.replace(/\W+/g, '-'))
   const [log, summary, skipReport] = ['log', 'summary', 'skips'].map((ending) => `${base}.${ending}`)
   const env = {
     ...process.env,
     ...Object.fromEntries(overridden.map((variable) => [variable, undefined])),
     NO_COLOR: '1',
     VARVE_TAGGED: tagged,
-    VARVE_SEED: seed?.toString(),
     VARVE_TEST_SUMMARY: summary,
     VARVE_SKIP_REPORT: skipReport
   }
-  const failure = await runProcess(args, env, log)
-  const counts = existsSync(summary) ? JSON.parse(readFileSync(summary, 'utf8')) : undefined
+  const end = await runProcess(args, env, log)
+  const { remarks = [], times = {}, ...rest } = existsSync(summary) ? JSON.parse(readFileSync(summary, 'utf8')) : {}
+  const counts = rest.passed === undefined ? undefined : rest
   const skips = readSkips(skipReport)
   for (const path of [summary, skipReport]) rmSync(path, { force: true })
-  const faults = [...(failure === undefined ? [] : [failure]), ...omissionsOf(counts, skips)]
   return {
     name,
-    seed,
     startedMs,
     seconds: (Date.now() - startedMs) / 1000,
     counts,
     skips: [...skips.keys()],
-    faults,
+    faults: faultsOf(end),
+    omissions: end === exitNotThere ? ['This machine lacks something that it needs.'] : omissionsOf(counts, skips),
+    remarks,
+    times,
     log
   }
 }

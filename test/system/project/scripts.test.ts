@@ -11,7 +11,7 @@ import { referencesOf } from '../../support/specifiers.ts'
 import { root, runNode } from '../../support/varve.ts'
 import { npmRun, npmScripts, pathsUnder, sh, textOf } from './support/shell.ts'
 
-const programIn = (line: string): string => [...line.matchAll(/[\w./-]+\.(?:m?js|sh)\b/g)].at(-1)?.[0] ?? ''
+const programIn = (line: string): string => [...line.matchAll(/[\w./-]+\.(?:m?js|ts|sh)\b/g)].at(-1)?.[0] ?? ''
 
 async function expectHelp(line: string): Promise<void> {
   const program = programIn(line)
@@ -29,7 +29,7 @@ describe('--help', () => {
   test.each(Object.entries(npmScripts))('of npm run %s', (_, line) => expectHelp(line))
 
   const behindNpm = Object.values(npmScripts).map(programIn)
-  const others = pathsUnder('scripts', /^scripts\/[^/]+\.(mjs|sh)$/).filter((path) => !behindNpm.includes(path))
+  const others = pathsUnder('scripts', /^scripts\/[^/]+\.(mjs|ts|sh)$/).filter((path) => !behindNpm.includes(path))
   test.each(others)('of %s', (path) => expectHelp(path.endsWith('.sh') ? path : `node ${path}`))
 })
 
@@ -37,7 +37,7 @@ describe('the modules of scripts/ and bench/', () => {
   // scripts/platforms.mjs copies this program into another project, where its imports are.
   const staged = 'scripts/platforms/play.mjs'
   const modules = ['scripts', 'bench']
-    .flatMap((folder) => pathsUnder(folder, /\.mjs$/))
+    .flatMap((folder) => pathsUnder(folder, /\.(mjs|ts)$/))
     .filter((path) => path !== staged)
 
   test('import only names that exist', async () => {
