@@ -11,6 +11,7 @@
 #   VARVE_COVERAGE   counts executed lines for gcov
 #   VARVE_ADDON      builds varve.node too (always on under cmake-js)
 #   VARVE_TESTS      builds varve_tests when GoogleTest and test/native/*_test.cc are there
+#   VARVE_FOR_CI     builds varve_tests faster: without UBSan in the tests' own code, and for ThreadSanitizer only a few files
 #   VARVE_UNITS      compiles many sources as one unit, as binding.gyp does, which is several times faster
 #   VARVE_CHECK      adds the target varve_check_units; no other target can be built then
 #   VARVE_WERROR     warnings are errors
@@ -21,6 +22,7 @@ set(VARVE_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
 option(VARVE_COVERAGE "Count executed lines for gcov" OFF)
 option(VARVE_ADDON "Build the addon" OFF)
 option(VARVE_TESTS "Build the tests of the core" ON)
+option(VARVE_FOR_CI "Build the tests faster" OFF)
 option(VARVE_UNITS "Compile many sources as one unit" OFF)
 option(VARVE_CHECK "Only check that the sources compile" OFF)
 option(VARVE_WERROR "Treat warnings as errors" OFF)
@@ -112,6 +114,9 @@ if(VARVE_TESTS)
                  wal_crash wal_damage wal_format)
       list(FILTER test_sources EXCLUDE REGEX "/${name}_test")
     endforeach()
+    if(VARVE_FOR_CI)
+      list(FILTER test_sources INCLUDE REGEX "/(cache|executor|lookup_queue|memtable|port|reactor|wal_threads)_test")
+    endif()
   endif()
   if(GTest_FOUND AND test_sources)
     add_executable(varve_tests ${test_sources})
@@ -126,6 +131,11 @@ if(VARVE_TESTS)
     target_link_libraries(varve_tests PRIVATE varve_flags varve_core GTest::gtest GTest::gtest_main)
     if(VARVE_SANITIZE)
       target_link_libraries(varve_tests PRIVATE varve_unoptimized)
+      if(VARVE_FOR_CI)
+        add_library(varve_without_ubsan INTERFACE)
+        target_compile_options(varve_without_ubsan INTERFACE -fno-sanitize=undefined)
+        target_link_libraries(varve_tests PRIVATE varve_without_ubsan)
+      endif()
     elseif(NOT MSVC)
       target_compile_options(varve_tests PRIVATE -Og)
     endif()

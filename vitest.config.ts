@@ -61,7 +61,7 @@ export default defineConfig({
         execArgv: shortRunFlags,
         setupFiles: [timing, 'test/support/shared-setup.ts', setup]
       }),
-      project('system', [system], { globalSetup: ['test/support/buckets/seaweed.ts'] }),
+      project('system', [system]),
       project('long', [long]),
       project('tidy', [tidy])
     ],

@@ -2,6 +2,7 @@
 // suites with the line `// asan: yes` among their first 10 lines.
 //
 //   node scripts/asan-tests.mjs [file …]    exits with 77 if there is no such suite
+//   … --ci                                  uses the build of `native-tests.mjs --ci`
 import { existsSync, readFileSync } from 'node:fs'
 import { helpIfAsked } from './support/help.mjs'
 import { exitNotThere, filesUnder, inRoot, output, run, runTool } from './support/project.mjs'
@@ -9,7 +10,8 @@ import { exitNotThere, filesUnder, inRoot, output, run, runTool } from './suppor
 helpIfAsked(import.meta.url)
 
 const takesPart = (path) => /^\/\/ asan: yes$/m.test(readFileSync(inRoot(path), 'utf8').split('\n', 10).join('\n'))
-const requested = process.argv.slice(2)
+const flags = process.argv.filter((word) => word === '--ci')
+const requested = process.argv.slice(2).filter((word) => !flags.includes(word))
 const files =
   requested.length > 0 ? requested : filesUnder('test', (name) => name.endsWith('.test.ts')).filter(takesPart)
 if (files.length === 0) {
@@ -17,7 +19,7 @@ if (files.length === 0) {
   process.exit(exitNotThere)
 }
 
-const build = ['--sanitize=address,undefined', '--addon', '--no-run']
+const build = ['--sanitize=address,undefined', '--addon', '--no-run', ...flags]
 const status = run(process.execPath, [inRoot('scripts', 'native-tests.mjs'), ...build])
 if (status !== 0) process.exit(status)
 

@@ -5,12 +5,14 @@
 //   node scripts/lint.mjs --only=biome,types   only the named checks: biome, types, tidy, reference, actionlint,
 //                                              clang-format, cppcheck, units
 //   node scripts/lint.mjs --except=cppcheck    leaves out the named checks
+//   node scripts/lint.mjs --new                cppcheck reads only what differs from the last release, as in CI
 //
 // A check whose tool is not installed is skipped with a message. In CI it fails. scripts/debian-packages.txt lists the
 // tools, except actionlint, which micromamba installs from conda-forge.
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { changedSinceRelease } from './support/changed-sources.ts'
 import { buildWithCMake } from './support/cmake.mjs'
 import { CondaEnvironment } from './support/conda.mjs'
 import { helpIfAsked } from './support/help.mjs'
@@ -18,7 +20,12 @@ import { ensureScratch, filesUnder, hasCommand, inCi, inRoot, run, runTool } fro
 
 helpIfAsked(import.meta.url)
 const { values: options } = parseArgs({
-  options: { fix: { type: 'boolean', default: false }, only: { type: 'string' }, except: { type: 'string' } }
+  options: {
+    fix: { type: 'boolean', default: false },
+    only: { type: 'string' },
+    except: { type: 'string' },
+    new: { type: 'boolean' }
+  }
 })
 const nativeFiles = [
   ...filesUnder('native', (name) => /\.(cc|h)$/.test(name)).filter((path) => !path.startsWith('native/vendor/')),
@@ -68,7 +75,9 @@ const checks = {
     tool: 'cppcheck',
     skipInFix: true,
     // zstd.cc and aegis.cc include the sources of those libraries.
-    files: nativeFiles.filter((path) => /^native\/.*(?<!\/(zstd|aegis))\.cc$/.test(path)),
+    files: (options.new ? changedSinceRelease(nativeFiles) : nativeFiles).filter((path) =>
+      /^native\/.*(?<!\/(zstd|aegis))\.cc$/.test(path)
+    ),
     run: runCppcheck
   },
   units: {

@@ -6,7 +6,8 @@
 //   node scripts/native-tests.mjs --valgrind                      under valgrind, which finds memory errors and leaks
 //   node scripts/native-tests.mjs --coverage                      counts executed lines for scripts/coverage.mjs
 //   … --addon          also builds build-dev/<variant>/varve.node (load it with VARVE_NATIVE_BINDING)
-//   … --short          as in CI: the slowest random tests try a quarter of their seeds, and a few slow tests are left out
+//   … --short          as in the release check: the slowest random tests try a quarter of their seeds, and a few are left out
+//   … --ci             as in CI: --short without the tests that take seconds, in a faster build
 //   … --no-run         only builds
 //   … --filter=Wal*    runs only matching tests, as --gtest_filter does
 //
@@ -31,6 +32,7 @@ const { values: options } = parseArgs({
     valgrind: { type: 'boolean', default: false },
     addon: { type: 'boolean', default: false },
     short: { type: 'boolean', default: false },
+    ci: { type: 'boolean', default: false },
     run: { type: 'boolean', default: true },
     filter: { type: 'string', default: '*' }
   },
@@ -68,6 +70,7 @@ function build() {
     VARVE_SANITIZE: options.sanitize,
     VARVE_COVERAGE: options.coverage ? 'ON' : 'OFF',
     VARVE_ADDON: options.addon ? 'ON' : 'OFF',
+    VARVE_FOR_CI: options.ci ? 'ON' : 'OFF',
     VARVE_UNITS: 'ON'
   }
   return buildWithCMake(directory, flags)
@@ -124,7 +127,28 @@ const slow = [
   '*/EmptySpansModel.*/2',
   '*/TableDamageTest.EveryByteMatters/2'
 ]
-const leftOut = [...(options.sanitize === 'thread' ? singleThreaded : []), ...(options.short ? slow : [])]
+/** Each of these takes seconds under a sanitizer. They try every byte or call, or compare a large tree with a model. */
+const slowForCi = [
+  ...singleThreaded,
+  '*/ColdScan.*',
+  '*/TableDamageTest.EveryByteMatters/*',
+  'Block.AgreesWithAModel',
+  'Block.DamageNeverCausesReadsOutsideOfTheBlock',
+  'ColdJob.*',
+  'Filter.HasNoFalseNegativesAndFewFalsePositives',
+  'Filter.MoreBitsMeanFewerFalsePositives',
+  'History.ReadsAgreeWithAModel*',
+  'JobsFault.ADiskThatFillsUp',
+  'WalCrash.AcknowledgedEntriesSurviveCrashesWithRaft',
+  'WalDamageTest.CutAtEveryByte*',
+  'WalDamageTest.EveryByteFlipped*'
+]
+const isShort = options.short || options.ci
+const leftOut = [
+  ...(options.sanitize === 'thread' ? singleThreaded : []),
+  ...(isShort ? slow : []),
+  ...(options.ci ? slowForCi : [])
+]
 const filter = options.filter === '*' ? `*-${leftOut.join(':')}` : options.filter
 
 async function runShard(shard) {
@@ -137,7 +161,7 @@ async function runShard(shard) {
     stdio: 'inherit',
     env: {
       ...process.env,
-      ...(options.short && { VARVE_SHORT: '1' }),
+      ...(isShort && { VARVE_SHORT: '1' }),
       GTEST_TOTAL_SHARDS: String(shards),
       GTEST_SHARD_INDEX: String(shard),
       ASAN_OPTIONS: 'detect_stack_use_after_return=1:strict_string_checks=1',

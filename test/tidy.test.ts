@@ -332,7 +332,7 @@ describe('tiers of tests', () => {
     expect(testFiles.filter((path) => hasLongForm(path) && longPartOf(path) === undefined)).toEqual([])
   })
 
-  test('CI runs every test of the releases', () => {
+  test('CI runs every file that opens stored data', () => {
     expect(tiers.system).toEqual(expect.arrayContaining(testFiles.filter((path) => path.includes('/released/'))))
   })
 })

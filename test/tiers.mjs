@@ -43,43 +43,63 @@ export const features = {
   'the simulator': 'server/simulation/simulation'
 }
 
-/** Only `npm run test:long` runs these files, as it does the single tests that have the tag `long`. */
+/** CI leaves these files out, and the single tests that have the tag `long`. The release check runs them. */
 export const longOnly = `long/
-  lib/backup/archive/clones lib/backup/archive/requests lib/backup/buckets/backups lib/changes/many-feeds
-  lib/components/starts lib/engine/load/faults
-  server/migration/import/live server/client/indexes/remote server/cluster/shards/queries server/cluster/shards/transfers
+  lib/backup/archive/clones lib/backup/archive/requests lib/backup/buckets/backups lib/campaigns/mixed-model
+  lib/changes/many-feeds lib/components/starts lib/engine/load/faults
+  server/client/indexes/remote server/cluster/shards/queries server/cluster/shards/transfers
   server/core/collections/bitmaps server/core/commands/search/queries server/core/scripts/cluster
-  server/core/store/index-campaign server/start/archive server/start/collections server/start/streams
+  server/core/store/index-campaign server/migration/import/live server/simulation/lasting server/start/archive
+  server/start/collections server/start/streams
   system/adapters/level-suite system/adapters/level-threads
   system/beside-release/
-  system/cli/cluster-nodes system/cli/cluster-recover system/cli/console system/cli/rescue system/cli/simulate
-  system/cli/examples system/cli/unix-socket
-  system/clients/bullmq-full-disk system/clients/failover system/clients/queue-workers system/clients/upstash-servers
-  system/cluster/all-killed system/cluster/archive system/cluster/changes system/cluster/cities
-  system/cluster/clients system/cluster/cloned-disks system/cluster/collection-features system/cluster/drill
-  system/cluster/embedded system/cluster/growing system/cluster/indexes system/cluster/members system/cluster/noise
-  system/cluster/languages
-  system/cluster/start system/cluster/tls system/cluster/transactions system/cluster/wait-faults system/cluster/waits
-  system/deploy/backups system/deploy/deploy system/deploy/kubernetes system/docs/site
-  system/library/buckets system/library/cache-size system/library/campaigns/archive-clocks
-  system/library/campaigns/archive-healing system/library/campaigns/archive-writers
-  system/library/campaigns/busy-crashes system/library/campaigns/collection-models
-  system/library/campaigns/copy-faults system/library/campaigns/disk-full system/library/campaigns/random-indexes
-  system/library/campaigns/encrypted/damage system/library/campaigns/encrypted/faults
-  system/library/campaigns/encrypted/member-crashes system/library/campaigns/encrypted/mixed-model
-  system/library/campaigns/encrypted/repair system/library/campaigns/encrypted/short-writes
-  system/library/campaigns/encrypted/visits
-  system/library/fake-timers system/library/metamorphic system/library/open-close system/library/real-input
-  system/library/release-orders system/library/sharing
+  system/cli/cluster-nodes system/cli/cluster-recover system/cli/console system/cli/examples system/cli/operating
+  system/cli/rescue system/cli/simulate system/cli/unix-socket
+  system/clients/bullmq-full-disk system/clients/failover system/clients/libraries system/clients/lost-leader
+  system/clients/node-redis system/clients/queue-workers system/clients/upstash-servers
+  system/cluster/all-killed system/cluster/archive system/cluster/archive-takeover
+  system/cluster/campaigns/lost-leader system/cluster/campaigns/recovery system/cluster/changes system/cluster/cities
+  system/cluster/clients system/cluster/cloned-disks system/cluster/collection-features system/cluster/disk-full
+  system/cluster/drill system/cluster/embedded system/cluster/exactly-once system/cluster/growing
+  system/cluster/indexes system/cluster/joining system/cluster/languages system/cluster/long-messages
+  system/cluster/member-bounds system/cluster/members system/cluster/names system/cluster/no-room system/cluster/noise
+  system/cluster/power-cut system/cluster/rejoining system/cluster/start system/cluster/stop system/cluster/tls
+  system/cluster/transactions system/cluster/transfer system/cluster/verify system/cluster/wait-faults
+  system/cluster/waits
+  system/deploy/backups system/deploy/deploy system/deploy/docker-context system/deploy/documentation
+  system/deploy/kubernetes system/deploy/monitoring
+  system/docs/site
+  system/library/archive system/library/archive-exit system/library/buckets system/library/cache-size
+  system/library/campaigns/archive-clocks system/library/campaigns/archive-healing
+  system/library/campaigns/archive-writers system/library/campaigns/busy-crashes
+  system/library/campaigns/collection-models system/library/campaigns/collection-repair
+  system/library/campaigns/copy-faults system/library/campaigns/disk-full system/library/campaigns/encrypted/damage
+  system/library/campaigns/encrypted/faults system/library/campaigns/encrypted/member-crashes
+  system/library/campaigns/encrypted/mixed-model system/library/campaigns/encrypted/repair
+  system/library/campaigns/encrypted/short-writes system/library/campaigns/encrypted/visits
+  system/library/campaigns/member-crashes system/library/campaigns/random-indexes system/library/campaigns/recovery
+  system/library/campaigns/repair system/library/campaigns/short-writes system/library/code-cache
+  system/library/fake-timers system/library/few-descriptors system/library/file-systems system/library/full-queue
+  system/library/long-copy system/library/many-databases system/library/metamorphic system/library/open-close
+  system/library/permissions system/library/real-input system/library/refused-calls system/library/release-orders
+  system/library/sharing system/library/sync-writes
   system/operations/archive system/operations/dashboard system/operations/procedures system/operations/shards
-  system/processes/commands
+  system/processes/commands system/processes/migrations system/processes/takeover
   system/project/benchmarks system/project/dist system/project/examples system/project/published-types
-  system/project/scripts
-  system/redis/aof system/redis/dump system/redis/export system/redis/field-expiry system/redis/live system/redis/round-trip
-  system/server/additions-like-redis system/server/collection-features system/server/console-overview
-  system/shards/clients system/shards/command-line system/shards/copies system/shards/disk-snapshots
-  system/shards/index-clients system/shards/indexes system/shards/links system/shards/local system/shards/operations
-  system/shards/open-import system/shards/socket system/shards/varve-client system/shards/without-etcd`
+  system/project/scripts system/project/shell-scripts
+  system/redis/aof system/redis/dump system/redis/export system/redis/field-expiry system/redis/follow
+  system/redis/follow-guard system/redis/follow-table system/redis/live system/redis/round-trip system/redis/users
+  system/server/acl-like-redis system/server/additions-like-redis system/server/collection-features
+  system/server/console-edits system/server/console-logins system/server/console-overview system/server/differential
+  system/server/eviction system/server/hostile system/server/keys system/server/large-requests
+  system/server/lua-like-redis system/server/misnamed-secrets system/server/request-shapes system/server/stopped-work
+  system/server/watch-limit
+  system/shards/archive-conflict system/shards/clients system/shards/command-line system/shards/control
+  system/shards/copies system/shards/disk-snapshots system/shards/etcd system/shards/faults system/shards/health
+  system/shards/index-clients system/shards/indexes system/shards/links system/shards/local system/shards/lost
+  system/shards/null-model system/shards/open-import system/shards/operations system/shards/socket
+  system/shards/varve-client system/shards/without-etcd
+  system/tutorial`
 
 /** These stay out of CI however cheap they are: they quote the text of the sources, or need the build of a release. */
 const neverInCi = 'long/ system/beside-release/'
@@ -165,18 +185,26 @@ export const longParts = {
   platforms: { programs: ['scripts/platforms.mjs', 'scripts/wine.mjs'] }
 }
 
+const withIoThreads = [
+  ...['client-connection', 'closes', 'late-readers', 'limits'].map((name) => `server/core/connection/${name}`),
+  ...['io-threads', 'large-requests'].map((name) => `system/server/${name}`)
+].map((name) => `test/${name}.test.ts`)
+
 /** `npm run test:long -- --release` runs every test that CI leaves out, at its short size. These lists complete its plan. */
 export const releaseCheck = {
   /** CI may skip these files, because they need mounts, strace or namespaces. So the check runs them whole. */
-  privileged: `system/clients/lost-leader
-    system/cluster/disk-full system/cluster/partition system/cluster/power-cut system/deploy/volume
-    system/library/disk-full system/library/failing-sync system/library/file-systems system/library/full-queue
-    system/library/power-cut system/library/refused-calls system/processes/accounts`,
+  privileged: `system/cluster/partition system/library/disk-full system/library/failing-sync system/library/power-cut
+    system/processes/accounts`,
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
   alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/languages
     system/server/console-browser`,
   /** Each runs alone, after the tests. */
   programs: [
+    'scripts/lint.mjs --only=cppcheck',
+    'scripts/native-tests.mjs --sanitize=address,undefined --addon --short',
+    'scripts/asan-tests.mjs',
+    'scripts/native-tests.mjs --sanitize=thread --short',
+    `scripts/with-io-threads.mjs scripts/test.mjs test/server/base/net/ ${withIoThreads.join(' ')}`,
     'scripts/check-docker.mjs',
     'bench/run.mjs elections --only=load --rounds=10 --report-times',
     'bench/run.mjs archive --only=loss,cluster --count=3 --report-times',
@@ -234,8 +262,12 @@ const textOf = (path) => readFileSync(resolve(root, path), 'utf8')
 /** Whether the file gives a test the tag `long`. test/support/reporter.ts fails a file whose tag this does not find. */
 export const hasTaggedTests = (path) => /\btags\b.*'long'/.test(textOf(path))
 
+/** Whether CI runs fewer cases of the file, or smaller ones. */
+export const isSmallerInCi = (path) => textOf(path).includes("/ci-size.ts'")
+
 /** Whether `npm run test:long` runs more of this file than CI does. */
-export const hasLongForm = (path) => isLongOnly(path) || hasTaggedTests(path) || textOf(path).includes("/campaign.ts'")
+export const hasLongForm = (path) =>
+  isLongOnly(path) || hasTaggedTests(path) || isSmallerInCi(path) || textOf(path).includes("/campaign.ts'")
 
 export const longPartOf = (path) => Object.keys(longParts).find((name) => isIn(longParts[name].tests)(path))
 

@@ -28,7 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          # The tests build the last release from its commit.
+          # The lint of C++ reads what differs from the last release.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # The checks install servers and other programs with micromamba.

@@ -80,6 +80,12 @@ export async function run({ entries, directory, only = Object.keys(setups), Usag
   const limitOf = (name) =>
     name === 'connection'
       ? limit('processor time through connection', ratioOf(name, 'micros'), 2.5, 'times that of BullMQ and Redis', 1)
-      : floor(floors[name].name, ratioOf(name, 'rate'), floors[name].share, 'of the jobs of one Redis', floors[name].goal)
+      : floor(
+          floors[name].name,
+          ratioOf(name, 'rate'),
+          floors[name].share,
+          'of the jobs of one Redis',
+          floors[name].goal
+        )
   return { results, limits: only.filter((name) => name !== 'redis').map(limitOf) }
 }

@@ -144,7 +144,13 @@ async function measure({ nodes, relay, containers, prefixes, replication, shape,
 function limitsOf({ sentRatio, refused, before, during, lost }) {
   return [
     limit('bytes sent, in relation to the data and the new writes', sentRatio, 1.5, ''),
-    limit('p99 of writes during the transfer', during.p99Ms, hundredths(3 * before.p99Ms), 'ms', hundredths(2 * before.p99Ms)),
+    limit(
+      'p99 of writes during the transfer',
+      during.p99Ms,
+      hundredths(3 * before.p99Ms),
+      'ms',
+      hundredths(2 * before.p99Ms)
+    ),
     limit('failed writes outside of the pause', before.failed + during.failed, 0, ''),
     limit('writes that were refused for a full disk', refused, 0, ''),
     ...ids.map((id) => limit(`acknowledged writes that member ${id} lacks`, lost[id - 1], 0, ''))

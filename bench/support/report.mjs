@@ -6,10 +6,24 @@ import { join } from 'node:path'
 import { commit } from '../../scripts/support/commit.mjs'
 
 /** A figure with an upper limit. Where the limit is only what varve reaches, `goal` is what it should reach. */
-export const limit = (name, value, most, unit, goal = undefined) => ({ name, value, most, unit, goal, met: value <= most })
+export const limit = (name, value, most, unit, goal) => ({
+  name,
+  value,
+  most,
+  unit,
+  goal,
+  met: value <= most
+})
 
 /** A figure with a lower limit. */
-export const floor = (name, value, least, unit = '', goal = undefined) => ({ name, value, least, unit, goal, met: value >= least })
+export const floor = (name, value, least, unit = '', goal = undefined) => ({
+  name,
+  value,
+  least,
+  unit,
+  goal,
+  met: value >= least
+})
 
 export const isTimeLimit = ({ unit }) => unit === 'ms'
 

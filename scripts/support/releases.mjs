@@ -128,7 +128,11 @@ export function buildableOf(name) {
  * @param {Release} release
  */
 export const directoryOf = ({ version }) =>
-  resolve(process.env.VARVE_CHECK_CACHE || inRoot('.cache'), 'releases', `${version}-${process.platform}-${process.arch}`)
+  resolve(
+    process.env.VARVE_CHECK_CACHE || inRoot('.cache'),
+    'releases',
+    `${version}-${process.platform}-${process.arch}`
+  )
 
 /** @param {Release} release */
 const stampOf = (release) => join(directoryOf(release), 'commit')

@@ -1,19 +1,15 @@
-// The patches and the stored seeds of the mutants are complete and fit the sources. test/long/ runs the mutants.
+// The patches of the mutants fit the sources.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { mutate } from '../../support/mutants/patches.ts'
-import { storedSeeds, suites } from '../../support/mutants/suites.ts'
+import { mutate } from '../support/mutants/patches.ts'
+import { suites } from '../support/mutants/suites.ts'
 
-describe.each(Object.entries(suites))('%s mutants', (suite, { mutants }) => {
+describe.each(Object.entries(suites))('%s mutants', (_, { mutants }) => {
   test('every patch fits its source', () => {
     const unchanged = mutants.filter((one) =>
       [...mutate(one)].every(([path, text]) => text === readFileSync(path, 'utf8'))
     )
     expect(unchanged).toEqual([])
-  })
-
-  test('test/support/mutants/seeds.json has one seed for each', () => {
-    expect(Object.keys(storedSeeds[suite] ?? {}).sort()).toEqual(mutants.map(({ name }) => name).sort())
   })
 })
 

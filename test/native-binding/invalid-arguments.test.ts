@@ -5,6 +5,7 @@
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { campaign } from '../support/campaign.ts'
+import { sampleInCi } from '../support/ci-size.ts'
 import { isLinux, skipUnless } from '../support/skip.ts'
 import { listen } from './support/jobs.ts'
 import {
@@ -161,8 +162,9 @@ describe.each(Object.keys(validArguments) as FunctionName[])('%s', (name) => {
     })
   })
 
+  const makers = sampleInCi(Object.values(invalidValues), 4)
   test('survives invalid arguments in every position', () => {
-    for (const make of Object.values(invalidValues)) withObjects(() => tryInEachPosition(name, make))
+    for (const make of makers) withObjects(() => tryInEachPosition(name, make))
   })
 
   test('survives too few arguments', () => {

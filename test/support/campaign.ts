@@ -11,7 +11,10 @@ import { commit } from '../../scripts/support/commit.mjs'
 /** Whether the long form runs. */
 export const isLong: boolean = Boolean(process.env['VARVE_LONG'])
 
-/** Whether the tests with the tag `long` run. The release check runs them at their short size. */
+/**
+ * Whether the tests with the tag `long` run, and the cases that ci-size.ts leaves out of CI.
+ * The release check runs them at their short size.
+ */
 export const runsTagged: boolean = isLong || Boolean(process.env['VARVE_TAGGED'])
 
 /** Whether the tests without that tag run. The release check leaves out those that CI has run. */

@@ -15,7 +15,9 @@ const ticksPerSecond = 100
 function processorSeconds(): number {
   const { user, system } = process.cpuUsage()
   // The fields `cutime` and `cstime`. The name of the process, in parentheses, may contain spaces.
-  const ofChildren = isLinux ? readFileSync('/proc/self/stat', 'latin1').split(') ').at(-1)?.split(' ').slice(13, 15) : []
+  const ofChildren = isLinux
+    ? readFileSync('/proc/self/stat', 'latin1').split(') ').at(-1)?.split(' ').slice(13, 15)
+    : []
   return (user + system) / 1e6 + (ofChildren ?? []).reduce((sum, ticks) => sum + Number(ticks), 0) / ticksPerSecond
 }
 

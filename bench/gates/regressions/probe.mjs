@@ -93,7 +93,9 @@ export class Probe {
       throw new Error(`No process has loaded ${this.#library}. Choose a --directory without spaces and without noexec.`)
     const usage = { writtenMB: 0, readMB: 0, diskReadMB: 0, syncs: 0, loopSyncs: 0, peakMiB: 0, turnMs: 0, cpuMs: 0 }
     for (const line of lines) {
-      const [writtenBytes, readBytes, diskReadBytes, syncs, peakKiB, cpuMs, loopSyncs, turnUs] = line.split(' ').map(Number)
+      const [writtenBytes, readBytes, diskReadBytes, syncs, peakKiB, cpuMs, loopSyncs, turnUs] = line
+        .split(' ')
+        .map(Number)
       usage.writtenMB += writtenBytes / 1e6
       usage.readMB += readBytes / 1e6
       usage.diskReadMB += diskReadBytes / 1e6

@@ -1,5 +1,13 @@
 // The steps of the release check, in their order. test/tiers.mjs has the lists from which they follow.
-import { entriesOf, hasTaggedTests, isIn, isLongOnly, releaseCheck, testFiles } from '../../../test/tiers.mjs'
+import {
+  entriesOf,
+  hasTaggedTests,
+  isIn,
+  isLongOnly,
+  isSmallerInCi,
+  releaseCheck,
+  testFiles
+} from '../../../test/tiers.mjs'
 import { storedTimes } from '../../support/times.ts'
 
 /**
@@ -13,11 +21,11 @@ import { storedTimes } from '../../support/times.ts'
  */
 
 const isNamed = isIn(`${releaseCheck.privileged} ${releaseCheck.campaigns}`)
-const runsWhole = (path) => isLongOnly(path) || isNamed(path)
+const runsWhole = (path) => isLongOnly(path) || isSmallerInCi(path) || isNamed(path)
 const isAlone = isIn(releaseCheck.alone)
 
 /** @type {(line: string) => Step} */
-const programStep = (line) => ({ name: line, args: entriesOf(line), isAlone: true })
+const programStep = (line) => ({ name: line, args: entriesOf(line), isAlone: true, tagged: 'too' })
 
 /** @type {(path: string) => Step} */
 const fileStep = (path) => ({

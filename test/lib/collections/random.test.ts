@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { StoredHash } from '../../../lib/collections/structures/hash.ts'
 import { StoredSet } from '../../../lib/collections/structures/set.ts'
 import { isMemberKey } from '../../../lib/collections/structures/subkeys.ts'
+import { sampleInCi } from '../../support/ci-size.ts'
 import { all, MemoryStore } from './support/store.ts'
 
 const key = Buffer.from('k')
@@ -27,18 +28,23 @@ function sharesOf(set: StoredSet, drawn: Buffer[]): number[] {
   return shares
 }
 
-test.each<[string, (position: number) => boolean, number?]>([
-  ['all', () => true],
-  ['the last 60 %', (at) => at >= 0.4],
-  ['the last 40 %', (at) => at >= 0.6],
-  ['the last 10 %', (at) => at >= 0.9],
-  ['the last 10', (at) => at >= 0.9995],
-  ['the first 1 %', (at) => at < 0.01],
-  ['1 % in the middle', (at) => at >= 0.5 && at < 0.51],
-  ['several stretches', (at) => (at * 7) % 1 < 0.05],
-  ['the last 2 % and many new ones', (at) => at >= 0.98, 3_000],
-  ['a small stretch in the middle and many new ones', (at) => at >= 0.3 && at < 0.33, 4_000]
-])('each member has about the same chance if a scan has left %s', (_, stays, added) => {
+test.each<[string, (position: number) => boolean, number?]>(
+  sampleInCi(
+    [
+      ['all', () => true],
+      ['the last 60 %', (at) => at >= 0.4],
+      ['the last 40 %', (at) => at >= 0.6],
+      ['the last 10 %', (at) => at >= 0.9],
+      ['the last 10', (at) => at >= 0.9995],
+      ['the first 1 %', (at) => at < 0.01],
+      ['1 % in the middle', (at) => at >= 0.5 && at < 0.51],
+      ['several stretches', (at) => (at * 7) % 1 < 0.05],
+      ['the last 2 % and many new ones', (at) => at >= 0.98, 3_000],
+      ['a small stretch in the middle and many new ones', (at) => at >= 0.3 && at < 0.33, 4_000]
+    ],
+    5
+  )
+)('each member has about the same chance if a scan has left %s', (_, stays, added) => {
   const { store, set } = thinned(stays, added)
   for (const [count, isDistinct] of [
     [1, true],

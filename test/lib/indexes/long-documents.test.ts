@@ -16,6 +16,7 @@ import { stepCounter } from '../../../lib/indexes/write/slices.ts'
 import { sweepEntries } from '../../../lib/indexes/write/sweep.ts'
 import { SweptTerms } from '../../../lib/indexes/write/swept-terms.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { sampleInCi } from '../../support/ci-size.ts'
 import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 
@@ -152,7 +153,7 @@ const meanwhile: Record<string, (at: Indexed) => Promise<unknown>> = {
   close: ({ db }) => db.close()
 }
 
-test.each(Object.entries(meanwhile))('%s follows a write that has paused', async (_, call) => {
+test.each(sampleInCi(Object.entries(meanwhile), 3))('%s follows a write that has paused', async (_, call) => {
   const at = await indexed()
   await at.db.put('a', tagsFrom(2_000))
   const spend = pausing(at.db)

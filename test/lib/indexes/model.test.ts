@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import { type Database, open } from '../../../lib/index.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
+import { sampleInCi } from '../../support/ci-size.ts'
 import { scratchInMemory } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 
@@ -198,7 +199,7 @@ test('queries, counts and pages in both directions agree with a scan', async () 
 })
 
 // With a limit of 3, nearly every query examines more entries than the transaction can remember.
-test.each([3, 10_000])(
+test.each(sampleInCi([3, 10_000], 2))(
   'a transaction commits only if its result is unchanged, with a limit of %i entries',
   async (max) => {
     await using all = await filled(max)

@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
+import { sampleInCi } from '../../support/ci-size.ts'
 import { modes, openAs } from '../support/modes.ts'
 import {
   indexesWithNulls,
@@ -26,14 +27,14 @@ async function filled(mode: (typeof modes)[number], offset: number) {
   return { db, owner, model }
 }
 
-test.each(modes)('in %s', async (mode) => {
+test.each(sampleInCi(modes, 3))('in %s', async (mode) => {
   const { db, owner, model } = await filled(mode, modes.indexOf(mode))
   let round = 0
   await model.run(db, db as Reads, rounds, () => ++round % 8 === 0 && owner.flush())
   for (const name of Object.keys(indexes)) expect(await db.index(name).verify()).toMatchObject({ ok: true })
 })
 
-test('in a read-only database', async () => {
+test('in a read-only database', { tags: 'long' }, async () => {
   const { db, model } = await filled('the owner', 3)
   const reader = await open(db.path, { readOnly: true, valueEncoding: 'json' })
   onTestFinished(() => reader.close())

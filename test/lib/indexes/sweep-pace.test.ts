@@ -5,6 +5,7 @@ import type { Database } from '../../../lib/database/database.ts'
 import { SweepPace } from '../../../lib/engine/write/sweep-pace.ts'
 import type { OpenOptions } from '../../../lib/index.ts'
 import { rangesMax } from '../../../lib/indexes/write/range-sweep.ts'
+import { sampleInCi } from '../../support/ci-size.ts'
 import { Machine, useMachineTime } from '../support/machine.ts'
 
 beforeAll(useMachineTime)
@@ -77,26 +78,29 @@ const kinds: Record<string, Kind> = {
   }
 }
 
-test.each(Object.entries(kinds))('retention with %s leaves at most two ranges to each index', async (_, kind) => {
-  const { machine, db } = await opened(kind.options)
-  const { declare = () => [db.index('user', 'user')] } = kind
-  const { write = (_, first) => db.batch(puts(first)), remove = (_, lt) => db.deleteRange({ lt }) } = kind
-  const indexes = declare(db)
-  await machine.run(Promise.all(indexes.map(({ ready }) => ready)))
-  let most = 0
-  async function retain(): Promise<void> {
-    for (let first = 0; first < 12 * batchEntries; first += batchEntries) {
-      const removed = remove(db, keyOf(Math.max(0, first - batchEntries)))
-      if (removed !== undefined) await removed
-      most = Math.max(most, db.stats().snapshots.count)
-      const written = write(db, first)
-      if (written !== undefined) await written
+test.each(sampleInCi(Object.entries(kinds), 3))(
+  'retention with %s leaves at most two ranges to each index',
+  async (_, kind) => {
+    const { machine, db } = await opened(kind.options)
+    const { declare = () => [db.index('user', 'user')] } = kind
+    const { write = (_, first) => db.batch(puts(first)), remove = (_, lt) => db.deleteRange({ lt }) } = kind
+    const indexes = declare(db)
+    await machine.run(Promise.all(indexes.map(({ ready }) => ready)))
+    let most = 0
+    async function retain(): Promise<void> {
+      for (let first = 0; first < 12 * batchEntries; first += batchEntries) {
+        const removed = remove(db, keyOf(Math.max(0, first - batchEntries)))
+        if (removed !== undefined) await removed
+        most = Math.max(most, db.stats().snapshots.count)
+        const written = write(db, first)
+        if (written !== undefined) await written
+      }
     }
+    await machine.run(retain(), 0)
+    expect(most / indexes.length).toBeLessThanOrEqual(2)
+    await expectSwept(machine, db, indexes, 2 * batchEntries)
   }
-  await machine.run(retain(), 0)
-  expect(most / indexes.length).toBeLessThanOrEqual(2)
-  await expectSwept(machine, db, indexes, 2 * batchEntries)
-})
+)
 
 test('small writes, and large ones to a space without an index, do not wait for a sweep', async () => {
   const { machine, db } = await opened()

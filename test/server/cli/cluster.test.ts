@@ -165,18 +165,22 @@ test('transfer needs no further permission at the leader, and names the leader e
 
 test("a change ends with the follower's refusal if the leader cannot be reached, as through a tunnel", async () => {
   const { group } = await startCluster()
+  let limit = new AbortController()
+  using _timeout = vi.spyOn(AbortSignal, 'timeout').mockImplementation(() => {
+    limit = new AbortController()
+    return limit.signal
+  })
   const connect = Wire.connect.bind(Wire)
   using _ = vi.spyOn(Wire, 'connect').mockImplementation((target, signal) => {
     if (target.port === group.port(2)) return connect(target, signal)
-    // The packets to the other members are dropped.
+    // The packets to the other members are dropped, until the last time limit has passed.
+    setImmediate(() => limit.abort(new DOMException('The time is over.', 'TimeoutError')))
     return new Promise((_, reject) => signal?.addEventListener('abort', () => reject(signal.reason)))
   })
-  const ended = await Promise.all([
-    runAt(group, 2, 'cluster', 'transfer'),
-    runAt(group, 2, 'function', 'delete', 'one')
-  ])
-  for (const one of ended)
-    expect(one).toMatchObject({ code: 1, stderr: expect.stringContaining(`127.0.0.1:${group.port(1)}`) })
+  for (const command of ['cluster transfer', 'function delete one']) {
+    const ended = await runAt(group, 2, ...command.split(' '))
+    expect(ended).toMatchObject({ code: 1, stderr: expect.stringContaining(`127.0.0.1:${group.port(1)}`) })
+  }
 })
 
 test('status on a server without a cluster fails', async () => {

@@ -9,6 +9,7 @@ import tls, { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import { beforeAll, describe, expect, test, vi } from 'vitest'
 import { CertificateFiles } from '../../../server/base/net/certificate-files.ts'
 import type { Server } from '../../../server/start/server.ts'
+import { sampleInCi } from '../../support/ci-size.ts'
 import { closed } from '../../support/closed.ts'
 import { scratch } from '../../support/directory.ts'
 import { hasCommand, needsReactor, skipUnless } from '../../support/skip.ts'
@@ -61,11 +62,16 @@ function socketCount(): number {
 }
 
 describe.runIf(skipUnless(...needsReactor))('plain sockets on I/O threads', () => {
-  test.each([
-    ['TCP', 'close'],
-    ['TCP', 'reset'],
-    ['a Unix socket', 'close']
-  ] as const)('a read follows the write that %s has carried before its %s', async (kind, close) => {
+  test.each(
+    sampleInCi(
+      [
+        ['TCP', 'close'],
+        ['TCP', 'reset'],
+        ['a Unix socket', 'close']
+      ] as const,
+      3
+    )
+  )('a read follows the write that %s has carried before its %s', async (kind, close) => {
     const path = join(scratch(), 'socket')
     const all = await threaded({ socket: { path } }, 2)
     const writer = await connectTo(kind === 'TCP' ? all.server.address : { path })

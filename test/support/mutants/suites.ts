@@ -15,7 +15,7 @@ import type { Mutant } from './patches.ts'
 import type { RandomTest } from './program.ts'
 import { MutantRunner } from './runner.ts'
 
-interface Suite {
+export interface Suite {
   readonly mutants: readonly Mutant[]
   readonly randomTest: RandomTest
   /** How many seeds are searched if the stored one does not detect a mutant. */

@@ -5,9 +5,9 @@ import { open, restore, verify } from '../../../lib/index.ts'
 import { lastRelease } from '../../../scripts/support/releases.mjs'
 import { scratch } from '../../support/directory.ts'
 import { program, varve } from '../../support/varve.ts'
-import { built } from './support/builds.ts'
-import { commandLineOf } from './support/members.ts'
-import { ServedSamples, serveAlone } from './support/served-samples.ts'
+import { built } from '../released/support/builds.ts'
+import { commandLineOf } from '../released/support/members.ts'
+import { ServedSamples, serveAlone } from '../released/support/served-samples.ts'
 
 test("the last release and this version take over each other's directory and backup", async () => {
   const { program: released } = await built(lastRelease.version)

@@ -7,7 +7,7 @@ import { open, verify } from '../../../lib/index.ts'
 import { cataloguedFormats, formatAt } from '../../lib/support/formats.ts'
 import { scratch } from '../../support/directory.ts'
 import { root } from '../../support/varve.ts'
-import { built } from './support/builds.ts'
+import { built } from '../released/support/builds.ts'
 
 const { library } = await built('0.8.0')
 const argsOf = (path: string, code: string): string[] => {

@@ -5,7 +5,7 @@ import { lastRelease } from '../../../scripts/support/releases.mjs'
 import { withTinyCache } from '../../lib/support/databases.ts'
 import { scratch } from '../../support/directory.ts'
 import { runNode } from '../../support/varve.ts'
-import { built } from './support/builds.ts'
+import { built } from '../released/support/builds.ts'
 
 const [count, cacheBytes] = [4000, 128 << 10]
 const keyOf = (i: number): string => `${(i * 7919) % 10007}`.padEnd(120, 'k')

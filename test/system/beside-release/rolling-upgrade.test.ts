@@ -14,9 +14,9 @@ import { clusterScratch } from '../../server/support/stalls.ts'
 import { program } from '../../support/varve.ts'
 import { ClusterProcesses, type Node, withoutElections } from '../cluster/support/nodes.ts'
 import { expectAll, writeKeys } from '../cluster/support/written-keys.ts'
-import { built } from './support/builds.ts'
-import { lead } from './support/members.ts'
-import { ServedSamples, serveAlone } from './support/served-samples.ts'
+import { built } from '../released/support/builds.ts'
+import { lead } from '../released/support/members.ts'
+import { ServedSamples, serveAlone } from '../released/support/served-samples.ts'
 
 const finalized = { code: 0, stdout: `the cluster has version ${newestClusterVersion}\n` }
 const [own, earlier] = [version(), lastRelease.version]
@@ -92,7 +92,9 @@ test('a rolling upgrade from the last release loses no write, and can be taken b
     expect(members.map(({ release }) => release)).toEqual(shown)
   }
   const expectNoWayBack = async (node: Node): Promise<void> => {
-    await expect(restart(node, released)).rejects.toThrow(new RegExp(`is of version ${newestClusterVersion}|has format`))
+    await expect(restart(node, released)).rejects.toThrow(
+      new RegExp(`is of version ${newestClusterVersion}|has format`)
+    )
     const kept = join(clusterScratch(), 'data')
     renameSync(node.directory, kept)
     await expect(cluster.restart(node, released)).rejects.toThrow('Upgrade varve on that node')

@@ -3,15 +3,14 @@ import { expect, test } from 'vitest'
 import { lastRelease } from '../../../scripts/support/releases.mjs'
 import { skipUnless } from '../../support/skip.ts'
 import { program } from '../../support/varve.ts'
+import { built } from '../released/support/builds.ts'
 import { ShardLoad } from '../shards/support/load.ts'
 import { needsEtcd, ShardProcesses } from '../shards/support/shards.ts'
-import { built } from './support/builds.ts'
 
 const patiently = { timeout: 120_000, interval: 200 }
 
 test.runIf(skipUnless(...needsEtcd))(
   'a rolling upgrade of shards from the last release fails no call, loses no write, and can be taken back',
-  { tags: 'long' },
   async () => {
     const { program: released } = await built(lastRelease.version)
     await using shards = await ShardProcesses.start({

@@ -8,9 +8,9 @@ import { run as varve } from '../../server/cli/support/in-process.ts'
 import { planCluster } from '../../server/cluster/support/stored-versions.ts'
 import { clusterScratch } from '../../server/support/stalls.ts'
 import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
-import { built } from './support/builds.ts'
-import { ask, hashesOf, lead, say } from './support/members.ts'
-import { serveAlone } from './support/served-samples.ts'
+import { built } from '../released/support/builds.ts'
+import { ask, hashesOf, lead, say } from '../released/support/members.ts'
+import { serveAlone } from '../released/support/served-samples.ts'
 
 const patiently = { timeout: 120_000, interval: 100 }
 const advice =

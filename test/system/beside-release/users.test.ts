@@ -7,7 +7,7 @@ import { type Ask, askLines, connectTo } from '../../server/support/ask.ts'
 import { scratch } from '../../support/directory.ts'
 import { program, spawnServer, varve } from '../../support/varve.ts'
 import { ClusterProcesses, type Node, withoutElections } from '../cluster/support/nodes.ts'
-import { built } from './support/builds.ts'
+import { built } from '../released/support/builds.ts'
 
 const { program: released } = await built('0.8.0')
 const patiently = { timeout: 60_000 }

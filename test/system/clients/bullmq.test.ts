@@ -193,6 +193,7 @@ describe.each([
 
 test.each(tested)(
   '%s: in one process, everything can be closed in any order while a job is active',
+  { tags: 'long' },
   async (version) => {
     const program = `
     import { once } from 'node:events'
@@ -243,7 +244,7 @@ async function expectNoLoss(jobs: Jobs, fail: () => Promise<void>): Promise<void
   expect(done).toEqual(new Set(upTo(110)))
 }
 
-test.each(tested)('%s: jobs survive a kill of the server', async (version) => {
+test.each(tested)('%s: jobs survive a kill of the server', { tags: 'long' }, async (version) => {
   const [port = 0] = await steadyPorts(1)
   const args = ['--port', String(port), '--data-dir', scratch()]
   let server = await startServerProcess(args)
@@ -256,6 +257,7 @@ test.each(tested)('%s: jobs survive a kill of the server', async (version) => {
 
 test.each(tested)(
   '%s: a follower serves every feature, and its clients outlast a kill of the leader',
+  { tags: 'long' },
   async (version) => {
     const members = await cluster()
     const leader = await members.leader()

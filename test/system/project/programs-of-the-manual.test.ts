@@ -7,6 +7,7 @@ import { expect, test } from 'vitest'
 import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { Server } from '../../../server/start/server.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
+import { sampleInCi } from '../../support/ci-size.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf, pages, withPorts } from '../../support/pages.ts'
 import { root, runNode } from '../../support/varve.ts'
@@ -23,7 +24,7 @@ test('the README has examples', () => {
   expect(programs.length).toBeGreaterThanOrEqual(10)
 })
 
-test.each(programs)('%s', (_, text) => checkProgram(text, 'bullmq'))
+test.each(sampleInCi(programs, 5))('%s', (_, text) => checkProgram(text, 'bullmq'))
 
 const ofBullMq = programs.filter(([, text]) => text.includes("from 'bullmq'"))
 test.each(ofBullMq)('%s with BullMQ 5', { tags: 'long' }, (_, text) => checkProgram(text, 'bullmq5'))

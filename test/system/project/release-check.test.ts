@@ -19,7 +19,9 @@ const stepOf = (name: string, isAlone = false): Step => ({ name, args: [], isAlo
 test('its plan has each file that CI leaves out, and the tagged tests of the others', () => {
   const steps = planOfRelease()
   const names = (tagged: string) => steps.filter((step) => step.tagged === tagged).map(({ name }) => name)
-  expect(new Set([...Object.values(tiers).flat(), ...names('too')])).toEqual(new Set(testFiles))
+  expect(new Set([...Object.values(tiers).flat(), ...names('too').filter((name) => name.startsWith('test/'))])).toEqual(
+    new Set(testFiles)
+  )
   expect(names('only')).toContain('test/system/released/programs.test.ts')
   expect(new Set(steps.map(({ name }) => name)).size).toBe(steps.length)
 })
@@ -124,7 +126,12 @@ describe('a check', () => {
     [100, 8]
   ])('counts only the time in which a step ran, if the second begins at minute %i', (minute, minutes) => {
     const second = { startedMs: minute * 60_000, seconds: 180 }
-    expect(call(scratch(), [[a, { seconds: 300 }], [b, second]]).minutes).toBe(minutes)
+    expect(
+      call(scratch(), [
+        [a, { seconds: 300 }],
+        [b, second]
+      ]).minutes
+    ).toBe(minutes)
   })
 })
 

@@ -8,7 +8,7 @@ import { Wire } from '../../../server/tooling/connection/wire.ts'
 import { callOnce } from '../../server/support/decoding-client.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { ClusterProcesses, type Node, withoutElections } from '../cluster/support/nodes.ts'
+import { EmbeddedCluster, type Member } from './support/embedded-cluster.ts'
 import { absent, hasReleased, namesIn, released } from './support/releases.ts'
 
 /** Returns what the archive says of its content: the number of entries, their hash, and the expiry of one. */
@@ -24,7 +24,7 @@ function hashOf(entries: readonly (readonly [Buffer, Buffer])[]): string {
   return hash.digest('hex').slice(0, 12)
 }
 
-async function contentOf(node: Node): Promise<object> {
+async function contentOf(node: Member): Promise<object> {
   await using wire = await Wire.connect({ host: '127.0.0.1', port: node.port })
   const keys = ((await wire.call('KEYS', '*')) as Buffer[]).sort(Buffer.compare)
   const values = (await wire.call('MGET', ...keys)) as Buffer[]
@@ -32,7 +32,7 @@ async function contentOf(node: Node): Promise<object> {
   return { n: keys.length, hash: hashOf(keys.map((key, i) => [key, values[i] as Buffer])), expiries }
 }
 
-describe.runIf(skipUnless('released data', hasReleased, absent))('processes of the built server', () => {
+describe.runIf(skipUnless('released data', hasReleased, absent))('three members', () => {
   const archives = namesIn('.', /-cluster\.tar\.gz$/)
   const patiently = { timeout: 120_000, interval: 200 }
 
@@ -44,10 +44,10 @@ describe.runIf(skipUnless('released data', hasReleased, absent))('processes of t
     using directory = temporaryDirectory()
     const { n, hash, ttl } = unpack(join(released, name), directory.path)
     const directoryOf = (id: number): string => join(directory.path, `data${id}`)
-    await using cluster = await ClusterProcesses.start({ ...withoutElections, directoryOf })
+    await using cluster = await EmbeddedCluster.start(directoryOf)
     for (const node of cluster.nodes)
       await expect.poll(() => contentOf(node), patiently).toEqual({ n, hash, expiries: expect.arrayContaining([ttl]) })
-    await expect.poll(async () => callOnce(await cluster.leader(), 'SET', 'new', 'value'), patiently).toBe('OK')
+    await expect.poll(() => callOnce(cluster.nodes[0] as Member, 'SET', 'new', 'value'), patiently).toBe('OK')
     for (const node of cluster.nodes) await expect.poll(() => callOnce(node, 'GET', 'new'), patiently).toBe('value')
   })
 })

@@ -7,21 +7,25 @@ import { skipUnless } from '../../support/skip.ts'
 import { root, runNode } from '../../support/varve.ts'
 import { absent, hasReleased, namesIn, released } from './support/releases.ts'
 
+/** CI runs the program of the library, and opens the data of each format. */
 const commands = [
   'api/library.mjs',
-  'api/types.mjs',
-  'api/cli.mjs',
-  'api/server.mjs',
-  'api/surface.mjs',
-  'api/readme.mjs 1b9da502/manual.md',
   'format-2.mjs open',
   'format-3.mjs open',
   'format-4.mjs open',
   'format-5.mjs open',
   '1b9da502/data.mjs open'
 ]
-/** CI opens the data of each format, and of the last release. The release check adds these. */
-const longCommands = ['4e6b5974/data.mjs open', '9c98f58a/data.mjs open', '74eb58fd/data.mjs open']
+const longCommands = [
+  'api/types.mjs',
+  'api/cli.mjs',
+  'api/server.mjs',
+  'api/surface.mjs',
+  'api/readme.mjs 1b9da502/manual.md',
+  '4e6b5974/data.mjs open',
+  '9c98f58a/data.mjs open',
+  '74eb58fd/data.mjs open'
+]
 /** api/server.mjs expects a limit of 1 000 connections, which is the default with so few descriptors. */
 const withFewDescriptors = process.platform === 'linux' ? ['sh', '-c', 'ulimit -n 3400; exec "$@"', 'sh'] : []
 const sharedModules = ['api/checks.mjs', 'api/serving.mjs']

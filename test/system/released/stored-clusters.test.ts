@@ -6,21 +6,24 @@ import { newestClusterVersion } from '../../../lib/base/features.ts'
 import { lastRelease, releaseOf, releases } from '../../../scripts/support/releases.mjs'
 import { oldestServedVersion } from '../../../server/base/peers/served-version.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
-import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
+import { ClusterProcesses } from '../cluster/support/nodes.ts'
 import { built } from './support/builds.ts'
+import { EmbeddedCluster, type Member } from './support/embedded-cluster.ts'
 import { type Exchange, repeatAt, repliesAt, storedNames, unpackStored, versionIn } from './support/stored.ts'
 
 const password = 'secret'
 const patiently = { timeout: 60_000, interval: 100 }
 
-const asAdmin = ({ port }: Node) => ({ port, password })
-const versionsOf = ({ nodes }: ClusterProcesses): number[] => nodes.map(({ directory }) => versionIn(directory))
+type Cluster = Pick<EmbeddedCluster, 'nodes'>
+
+const asAdmin = ({ port }: Member) => ({ port, password })
+const versionsOf = ({ nodes }: Cluster): number[] => nodes.map(({ directory }) => versionIn(directory))
 
 /** The release that has founded the cluster of an archive. */
 const founderOf = (name: string) => releaseOf(name.split('-')[1] as string)
 
 /** Each user may read the keys of its copy, and nothing else. */
-async function expectUsers({ port }: Node): Promise<void> {
+async function expectUsers({ port }: Member): Promise<void> {
   const refused = expect.stringContaining('no permissions')
   for (const prefix of ['in_tables_', 'in_log_']) {
     const replies = () =>
@@ -29,7 +32,7 @@ async function expectUsers({ port }: Node): Promise<void> {
   }
 }
 
-async function expectWhole(cluster: ClusterProcesses, replies: readonly Exchange[]): Promise<void> {
+async function expectWhole(cluster: Cluster, replies: readonly Exchange[]): Promise<void> {
   for (const node of cluster.nodes) {
     await expect.poll(() => repeatAt(asAdmin(node), replies), patiently).toEqual(replies)
     await expectUsers(node)
@@ -37,19 +40,19 @@ async function expectWhole(cluster: ClusterProcesses, replies: readonly Exchange
 }
 
 /** The key is in a database that the archive does not use, so the recorded replies still hold. */
-async function expectWritable(cluster: ClusterProcesses, value: string): Promise<void> {
-  const write = async () => repliesAt(asAdmin(await cluster.leader()), 'SELECT 5', `SET new ${value}`)
+async function expectWritable(cluster: Cluster, value: string): Promise<void> {
+  const write = () => repliesAt(asAdmin(cluster.nodes[0] as Member), 'SELECT 5', `SET new ${value}`)
   await expect.poll(write, patiently).toEqual(['OK', 'OK'])
   await expectWritten(cluster, value)
 }
 
-async function expectWritten(cluster: ClusterProcesses, value: string): Promise<void> {
+async function expectWritten(cluster: Cluster, value: string): Promise<void> {
   for (const node of cluster.nodes)
     await expect.poll(() => repliesAt(asAdmin(node), 'SELECT 5', 'GET new'), patiently).toEqual(['OK', value])
 }
 
 /** A cluster below version 5 has not maintained the index, which still had `old` for the key. */
-async function expectRaised(cluster: ClusterProcesses, name: string): Promise<void> {
+async function expectRaised(cluster: Cluster, name: string): Promise<void> {
   const version = Math.max(oldestServedVersion, founderOf(name).clusterVersion)
   await expect.poll(() => versionsOf(cluster), patiently).toEqual(Array(3).fill(version))
   for (const node of cluster.nodes) {
@@ -75,10 +78,15 @@ async function restartAll(cluster: ClusterProcesses, program?: string): Promise<
   await Promise.all(cluster.nodes.map((node) => cluster.restart(node, program)))
 }
 
-async function startStored(name: string): Promise<{ cluster: ClusterProcesses; replies: Exchange[] }> {
+function unpack(name: string): { directoryOf: (id: number) => string; replies: Exchange[] } {
   const { directory, replies } = unpackStored(name)
   const directoryOf = (id: number): string => join(directory, `data${id}`)
   expect([1, 2, 3].map(directoryOf).map(versionIn)).toEqual(Array(3).fill(founderOf(name).clusterVersion))
+  return { directoryOf, replies }
+}
+
+async function startStored(name: string): Promise<{ cluster: ClusterProcesses; replies: Exchange[] }> {
+  const { directoryOf, replies } = unpack(name)
   return { cluster: await ClusterProcesses.start({ directoryOf, login: { username: 'default', password } }), replies }
 }
 
@@ -86,8 +94,17 @@ test('each release has a stored cluster', () => {
   expect(storedNames('cluster')).toEqual(expect.arrayContaining(releases.map(({ version }) => `cluster-${version}`)))
 })
 
+test.each(storedNames('cluster'))('%s is whole on every member, takes writes, and is raised', async (name) => {
+  const { directoryOf, replies } = unpack(name)
+  await using cluster = await EmbeddedCluster.start(directoryOf)
+  await expectWhole(cluster, replies)
+  await expectWritable(cluster, 'first')
+  await expectRaised(cluster, name)
+})
+
 test.each(storedNames('cluster'))(
-  '%s is whole on every member, takes writes, is raised, restarts, and is finalized',
+  '%s stays whole as processes that are killed, and when it is finalized',
+  { tags: 'long' },
   async (name) => {
     const started = await startStored(name)
     await using cluster = started.cluster
@@ -108,7 +125,7 @@ test.each(storedNames('cluster'))(
   }
 )
 
-test('a raised cluster goes back to the last release', async () => {
+test('a raised cluster goes back to the last release', { tags: 'long' }, async () => {
   const name = 'cluster-0.3.0'
   const { program: released } = await built(lastRelease.version)
   const started = await startStored(name)

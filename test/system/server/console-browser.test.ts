@@ -136,7 +136,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
     }
     const click = (name: string) => page.getByRole('button', { name, exact: true }).last().click()
 
-    test('lists indexes, and runs their queries with a plan', async () => {
+    test('lists indexes, and runs their queries with a plan', { tags: 'long' }, async () => {
       const users = Array.from({ length: 25 }, (_, i) => [
         'SET',
         `user:${i}`,
@@ -159,7 +159,9 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       await shows('#detail h2', 'user:7')
     })
 
-    test('shows stored markup, control and bidi characters as text in all views, until the user logs out', async () => {
+    test('shows stored markup, control and bidi characters as text in all views, until the user logs out', {
+      tags: 'long'
+    }, async () => {
       const hostile = `${markup}\u202e\x1b`
       const escaped = `${markup}\\xe2\\x80\\xae\\x1b`
       await showKeys('keys', ['HSET', `a:${hostile}`, hostile, hostile.repeat(20)])
@@ -220,7 +222,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       expect([String(await wire.call('GET', 'json')), await wire.call('EXISTS', 'h')]).toEqual(['theirs', 0])
     })
 
-    test('shows the expiry of a field, which an edit keeps or removes', async () => {
+    test('shows the expiry of a field, which an edit keeps or removes', { tags: 'long' }, async () => {
       const atMs = Date.now() + 90_001_234
       const timed = ['HSETEX', 'h', 'PXAT', atMs, 'FIELDS', 1, 'token', 'a']
       const wire = await showKeys('keys?key=h', ['HSET', 'h', 'name', 'Ada'], timed)
@@ -239,7 +241,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       expect(await edit('lasting')).toEqual([-1])
     })
 
-    test('lets an administrator back up and compact by keyboard', async () => {
+    test('lets an administrator back up and compact by keyboard', { tags: 'long' }, async () => {
       await showKeys('overview', ['SET', 'a', 'b'])
       await byKeyboard('#backup')
       await byKeyboard('#compact')

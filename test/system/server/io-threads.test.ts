@@ -8,6 +8,7 @@ import { serve } from '../../../server/start/index.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { respOf } from '../../server/support/raw-client.ts'
+import { sampleInCi } from '../../support/ci-size.ts'
 import { scratch } from '../../support/directory.ts'
 import { needsReactor, skipUnless } from '../../support/skip.ts'
 import { spawnServer, startServerProcess } from '../../support/varve.ts'
@@ -93,11 +94,16 @@ test.runIf(skipUnless(...needsReactor))(
   }
 )
 
-test.runIf(skipUnless(...needsReactor) && hasMemory).each([
-  { given: '', threads: 1, connections: 1348 },
-  { given: '675', threads: 1, connections: 675 },
-  { given: '674', threads: 3, connections: 674 }
-])('with TLS and 4 096 descriptors, $connections connections leave $threads of 3 threads', async (row) => {
+test.runIf(skipUnless(...needsReactor) && hasMemory).each(
+  sampleInCi(
+    [
+      { given: '', threads: 1, connections: 1348 },
+      { given: '675', threads: 1, connections: 675 },
+      { given: '674', threads: 3, connections: 674 }
+    ],
+    3
+  )
+)('with TLS and 4 096 descriptors, $connections connections leave $threads of 3 threads', async (row) => {
   const { cert, key } = makeCertificates(scratch()).first
   const env = { ...process.env, VARVE_TLS_CERT: cert, VARVE_TLS_KEY: key, VARVE_LIMITS_CONNECTIONS: row.given }
   const node = ['sh', '-c', 'ulimit -n 4096; exec "$@"', 'sh', process.execPath]

@@ -73,7 +73,9 @@ test('CLIENT REPLY OFF is accepted by default', async () => {
   expect(replies).toEqual(await peer.ask(requestsOf('CLIENT REPLY ON; ECHO 2')))
 })
 
-test('a geo search refuses to sort more than limits.request allows, and needs less with COUNT', async () => {
+test('a geo search refuses to sort more than limits.request allows, and needs less with COUNT', {
+  tags: 'long'
+}, async () => {
   const ask = await connectTo((await served({ store: await databaseStore() })).address)
   await ask('CONFIG SET client-query-buffer-limit 32mb')
   for (let i = 0; i < 33; i++) await ask(`GEOADD g ${i / 100} 0`, String(i).padEnd(2 ** 21))

@@ -7,7 +7,7 @@ import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { varve } from '../../support/varve.ts'
 
 describe('simulation of shards', () => {
-  test('no seed violates a guarantee', async () => {
+  test('no seed violates a guarantee', { tags: 'long' }, async () => {
     const seeds = campaign('simulation of shards', { short: shardClasses.length, long: 600 })
     const first = seedOf('simulation of shards')
     const sums: Record<string, number> = {}
@@ -29,7 +29,7 @@ describe('simulation of shards', () => {
     expect(tooRare()).toEqual([])
   })
 
-  test('the members of a simulation put elements back in other shards', async () => {
+  test('the members of a simulation put elements back in other shards', { tags: 'long' }, async () => {
     let putBacks = 0
     for (let seed = 2; seed < 100 && putBacks === 0; seed++) {
       const { violation, totals } = await simulateShards({ seed, steps: 3_000, seedClass: 'queues' })

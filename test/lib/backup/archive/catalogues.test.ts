@@ -6,6 +6,7 @@ import type { TableFile } from '../../../../lib/engine/tree/version.ts'
 import { type Database, open, pruneBackups, verifyBackup } from '../../../../lib/index.ts'
 import { encryptionKey } from '../../../support/buckets/contract.ts'
 import type { MockObject } from '../../../support/buckets/mock-s3.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { scratch } from '../../../support/directory.ts'
 import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
 
@@ -29,7 +30,7 @@ async function readsOf({ s3 }: ArchiveWorld, work: () => Promise<unknown>): Prom
 const catalogueAt = ({ s3, names }: ArchiveWorld, at: number) =>
   s3.objects.get(names('backups').at(at) as string) as MockObject
 
-test('a restore reads a few catalogues, and passes over damaged ones', async () => {
+test('a restore reads a few catalogues, and passes over damaged ones', { tags: 'long' }, async () => {
   const world = await archiveWorld()
   const [keys, startMs] = ['abcdefghijklmnop', world.time.nowMs]
   const db = await world.open()
@@ -78,7 +79,7 @@ test('a plain backup and a pruning read each catalogue once, and a restore by nu
   expect(await readsOf(world, () => pruneBackups(url, { ...bucket, keep: 2 }))).toHaveLength(4)
 })
 
-test.each([{}, { encryptionKey }])('a writer reads each catalogue once: %j', async (key) => {
+test.each(sampleInCi([{}, { encryptionKey }], 2))('a writer reads each catalogue once: %j', async (key) => {
   const world = await archiveWorld(key)
   const path = scratch()
   for (const keys of ['abc', 'def']) {

@@ -6,6 +6,7 @@ import { timers } from '../../../../lib/base/timers.ts'
 import { archiveSpans, type Database, type OpenOptions, open } from '../../../../lib/index.ts'
 import { errorReply } from '../../../support/buckets/mock-s3.ts'
 import { holdTime } from '../../../support/buckets/time.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { scratch } from '../../../support/directory.ts'
 import { type ArchiveWorld, archiveWorld, openDeniedAfterFence } from '../../support/archives.ts'
 
@@ -113,7 +114,7 @@ describe('the first write after a restart', () => {
     await expect(again.put('x', 'x')).rejects.toMatchObject(conflict)
   })
 
-  test.each(['hang', errorReply(403, 'AccessDenied')] as const)(
+  test.each(sampleInCi(['hang', errorReply(403, 'AccessDenied')] as const, 2))(
     'is acknowledged if the bucket fails: %j',
     async (fault) => {
       const world = await archiveWorld()
@@ -143,28 +144,31 @@ describe('takeOverArchive', () => {
     'a replaced writer': async (world, path) => [path, await world.open(scratch(), { restoreIfMissing })]
   }
 
-  test.each(Object.entries(causes))('of %s lasts through restarts of both, and can be reversed', async (_, cause) => {
-    const world = await archiveWorld()
-    const first = await world.open()
-    await world.write(first, 'a')
-    await first.close()
-    const [path, other] = await cause(world, first.path)
-    await other.flushArchive()
-    const db = await world.open(path)
-    await learn(db)
-    await db.takeOverArchive()
-    await learn(other)
-    await Promise.all([db.close(), other.close()])
-    const otherAgain = await world.open(other.path)
-    await learn(otherAgain)
-    const again = await world.open(path)
-    await world.write(again, 'c')
-    expect(await world.keysAt()).toEqual([...'ac'])
-    await otherAgain.takeOverArchive()
-    await world.write(otherAgain, 'd')
-    await learn(again)
-    expect(await world.keysAt()).toEqual(await otherAgain.keys().all())
-  })
+  test.each(sampleInCi(Object.entries(causes), 3))(
+    'of %s lasts through restarts of both, and can be reversed',
+    async (_, cause) => {
+      const world = await archiveWorld()
+      const first = await world.open()
+      await world.write(first, 'a')
+      await first.close()
+      const [path, other] = await cause(world, first.path)
+      await other.flushArchive()
+      const db = await world.open(path)
+      await learn(db)
+      await db.takeOverArchive()
+      await learn(other)
+      await Promise.all([db.close(), other.close()])
+      const otherAgain = await world.open(other.path)
+      await learn(otherAgain)
+      const again = await world.open(path)
+      await world.write(again, 'c')
+      expect(await world.keysAt()).toEqual([...'ac'])
+      await otherAgain.takeOverArchive()
+      await world.write(otherAgain, 'd')
+      await learn(again)
+      expect(await world.keysAt()).toEqual(await otherAgain.keys().all())
+    }
+  )
 
   test('works after the log has dropped the writes that the archive lacks', async () => {
     const { world, old } = await replaced()

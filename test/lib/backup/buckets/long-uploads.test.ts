@@ -9,6 +9,7 @@ import { type Database, open, pruneBackups, verifyBackup } from '../../../../lib
 import { encryptionKey } from '../../../support/buckets/contract.ts'
 import { errorReply, type Fault, type MockObject, type MockS3, startMockS3 } from '../../../support/buckets/mock-s3.ts'
 import { type HeldTime, holdTime } from '../../../support/buckets/time.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { scratch } from '../../../support/directory.ts'
 
@@ -43,14 +44,17 @@ async function interruptBackup(db: Database, options = {}) {
   s3.requests.length = 0
 }
 
-test.each([{}, { encryptionKey }])('a backup continues without a transfer of the stored tables: %j', async (key) => {
-  const db = await databaseWith([1, 9000])
-  await interruptBackup(db, key)
-  expect(await db.backup(url, { ...s3.options, ...key })).toMatchObject({ tables: 2, tablesCopied: 0 })
-  const requests = s3.requests.filter((request) => request.key.includes('tables/'))
-  expect(requests.map(({ headers }) => headers.range)).toEqual(['bytes=0-59', 'bytes=0-59'])
-  expect((await verifyBackup(url, { ...s3.options, ...key })).ok).toBe(true)
-})
+test.each(sampleInCi([{}, { encryptionKey }], 2))(
+  'a backup continues without a transfer of the stored tables: %j',
+  async (key) => {
+    const db = await databaseWith([1, 9000])
+    await interruptBackup(db, key)
+    expect(await db.backup(url, { ...s3.options, ...key })).toMatchObject({ tables: 2, tablesCopied: 0 })
+    const requests = s3.requests.filter((request) => request.key.includes('tables/'))
+    expect(requests.map(({ headers }) => headers.range)).toEqual(['bytes=0-59', 'bytes=0-59'])
+    expect((await verifyBackup(url, { ...s3.options, ...key })).ok).toBe(true)
+  }
+)
 
 test('a stored table with another tag is compared, and replaced if it differs', async () => {
   const db = await databaseWith([1, 2, 3])
@@ -155,17 +159,20 @@ test('tables are uploaded side by side', async () => {
   expect(await db.backup(url, s3.options)).toMatchObject({ tablesCopied: 3 })
 })
 
-test.each([{}, { encryptionKey }])('a flipped bit in any stretch of a table is not uploaded: %j', async (key) => {
-  const db = await databaseWith([9000], key)
-  const file = join(db.path, readdirSync(db.path).find((name) => name.endsWith('.sst')) as string)
-  const bytes = readFileSync(file)
-  const fromEnd = [1, 200, 3000, 10_000, 30_000, 60_000, 200_000].map((back) => bytes.length - back)
-  for (const at of [10, 1000, (4 << 20) - 1, 4 << 20, (4 << 20) + 5000, 6 << 20, 8 << 20, ...fromEnd]) {
-    writeFileSync(file, bytes.with(at, bytes.readUInt8(at) ^ 1), { flag: 'r+' })
-    await expect(db.backup(url, s3.options), `at ${at}`).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
+test.each(sampleInCi([{}, { encryptionKey }], 2))(
+  'a flipped bit in any stretch of a table is not uploaded: %j',
+  async (key) => {
+    const db = await databaseWith([9000], key)
+    const file = join(db.path, readdirSync(db.path).find((name) => name.endsWith('.sst')) as string)
+    const bytes = readFileSync(file)
+    const fromEnd = [1, 200, 3000, 10_000, 30_000, 60_000, 200_000].map((back) => bytes.length - back)
+    for (const at of [10, 1000, (4 << 20) - 1, 4 << 20, (4 << 20) + 5000, 6 << 20, 8 << 20, ...fromEnd]) {
+      writeFileSync(file, bytes.with(at, bytes.readUInt8(at) ^ 1), { flag: 'r+' })
+      await expect(db.backup(url, s3.options), `at ${at}`).rejects.toMatchObject({ code: 'VARVE_CORRUPTION' })
+    }
+    expect(storedTables()).toEqual([])
   }
-  expect(storedTables()).toEqual([])
-})
+)
 
 test.each([
   { hasRequests: false, least: 0.99, most: 1.01 },

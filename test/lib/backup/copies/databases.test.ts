@@ -153,7 +153,9 @@ describe.each([
   })
 })
 
-test('the generations of restoreIfMissing are one database, also if some make no backup', async () => {
+test('the generations of restoreIfMissing are one database, also if some make no backup', {
+  tags: 'long'
+}, async () => {
   const archive = { url: pathToFileURL(at('archive')).href, restoreIfMissing: true }
   for (let generation = 0; generation < 7; generation++) {
     rmSync(at('data'), { recursive: true, force: true })

@@ -4,6 +4,7 @@ import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'
 import { Disk } from '../../../../lib/disk/fs.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { noise } from '../../../support/layouts.ts'
 import { failureOf } from '../../support/databases.ts'
 import { Machine, useMachineTime } from '../../support/machine.ts'
@@ -91,10 +92,15 @@ describe.each([
   { name: 'a snapshot', hold: snapshot, named: /open snapshot/ },
   { name: 'an iterator', hold: iterator, named: /open snapshot or iterator/ }
 ])('beside $name', ({ hold, named }) => {
-  test.each([
-    { values: 'small', valueBytes: 1000, more: {} },
-    { values: 'large', valueBytes: 10_000, more: { largeValueBytes: 4096 } }
-  ])('deletes of $values values leave the reserve, and puts resume without it', async (row) => {
+  test.each(
+    sampleInCi(
+      [
+        { values: 'small', valueBytes: 1000, more: {} },
+        { values: 'large', valueBytes: 10_000, more: { largeValueBytes: 4096 } }
+      ],
+      2
+    )
+  )('deletes of $values values leave the reserve, and puts resume without it', async (row) => {
     const { machine, db, freeBytes, thin } = await full(row.valueBytes, row.more)
     const release = await machine.run(hold(machine, db))
     for (let round = 0; round < 3; round++) {
@@ -111,7 +117,7 @@ describe.each([
     await machine.run(db.close())
   })
 
-  test('a slow stream of deletes never stalls', async () => {
+  test('a slow stream of deletes never stalls', { tags: 'long' }, async () => {
     const { machine, db, count, thin } = await full()
     const release = await machine.run(hold(machine, db))
     await thin(0)
@@ -132,10 +138,15 @@ describe.each([
   { name: 'a checkpoint', hold: checkpoint, named: /checkpoint/ },
   { name: 'a reader', hold: reader, named: /reader/ }
 ])('compact() beside $name', ({ hold, named }) => {
-  test.each([
-    { values: 'small', valueBytes: 1000, more: {} },
-    { values: 'large', valueBytes: 10_000, more: { largeValueBytes: 4096 } }
-  ])('names it, and leaves room for deletes of $values values', async (row) => {
+  test.each(
+    sampleInCi(
+      [
+        { values: 'small', valueBytes: 1000, more: {} },
+        { values: 'large', valueBytes: 10_000, more: { largeValueBytes: 4096 } }
+      ],
+      2
+    )
+  )('names it, and leaves room for deletes of $values values', async (row) => {
     const { machine, db, count, freeBytes, thin } = await full(row.valueBytes, row.more)
     const release = await machine.run(hold(machine, db))
     await thin(0)
@@ -149,7 +160,7 @@ describe.each([
   })
 })
 
-test('a reader that stays for minutes leaves half of the reserve too', async () => {
+test('a reader that stays for minutes leaves half of the reserve too', { tags: 'long' }, async () => {
   const { machine, db, freeBytes, thin } = await full()
   const release = await machine.run(reader(machine, db))
   for (let round = 0; round < 4; round++) {
@@ -162,7 +173,7 @@ test('a reader that stays for minutes leaves half of the reserve too', async () 
   await machine.run(db.close())
 })
 
-test('a reader that is forgotten is found again, and deletes keep their room', async () => {
+test('a reader that is forgotten is found again, and deletes keep their room', { tags: 'long' }, async () => {
   const { machine, db, freeBytes, thin } = await full()
   const release = await machine.run(reader(machine, db))
   for (const from of [0, 1, 2]) await thin(from)
@@ -175,10 +186,15 @@ test('a reader that is forgotten is found again, and deletes keep their room', a
   await machine.run(db.close())
 })
 
-test.each([
-  { tableBytes: 32 << 10, minutes: 2 },
-  { tableBytes: 64 << 10, minutes: 6 }
-])('tables of $tableBytes bytes are merged although another program took the space of a reader', async (row) => {
+test.each(
+  sampleInCi(
+    [
+      { tableBytes: 32 << 10, minutes: 2 },
+      { tableBytes: 64 << 10, minutes: 6 }
+    ],
+    2
+  )
+)('tables of $tableBytes bytes are merged although another program took the space of a reader', async (row) => {
   const { machine, db, freeBytes, grow, thin } = await full(1000, { tableBytes: row.tableBytes })
   const release = await machine.run(reader(machine, db))
   for (const from of [0, 1, 2]) await thin(from)
@@ -191,7 +207,7 @@ test.each([
   await machine.run(db.close())
 })
 
-test('compact() waits for a reader that refreshes', async () => {
+test('compact() waits for a reader that refreshes', { tags: 'long' }, async () => {
   const { machine, db, thin } = await full()
   const other = await machine.run(machine.open({ readOnly: true }))
   await thin(0)

@@ -21,6 +21,7 @@ import {
   valueLevel
 } from '../../../../lib/engine/tree/version.ts'
 import { open, restore } from '../../../../lib/index.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { scratch } from '../../../support/directory.ts'
 import { fileCountOf, noise } from '../../../support/layouts.ts'
 
@@ -156,7 +157,7 @@ test.each([
   )
 })
 
-test.each([false, true])(
+test.each(sampleInCi([false, true], 2))(
   'a manifest of several megabytes is opened, followed and backed up (key: %s)',
   async (hasKey) => {
     const [path, key] = [scratch(), hasKey ? { encryptionKey: Buffer.alloc(32, 1) } : {}]

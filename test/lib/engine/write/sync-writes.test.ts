@@ -5,6 +5,7 @@ import { timers } from '../../../../lib/base/timers.ts'
 import { Flusher } from '../../../../lib/engine/compaction/flusher.ts'
 import { createMemoryBudget, type Database, type OpenOptions, type VarveError } from '../../../../lib/index.ts'
 import { limits } from '../../../../lib/options/options.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { keyAt, keysFrom, opened } from '../../support/caches.ts'
 import { failureOf } from '../../support/databases.ts'
@@ -159,13 +160,18 @@ describe('a loop that does not return to the event loop', () => {
   const bytesIn = async (machine: Machine, ending: string): Promise<number> =>
     [...(await filesOf(machine))].reduce((sum, [name, { length }]) => sum + (name.endsWith(ending) ? length : 0), 0)
 
-  test.each<[string, OpenOptions, number]>([
-    ['by default', {}, 0],
-    ['with jobs in another order', {}, 7],
-    ['with a history', { historyBytes: 2 * memtableBytes }, 0],
-    ['with encryption', { encryptionKey: Buffer.alloc(32, 1) }, 3],
-    ['with large values and synced writes', { largeValueBytes: 512, durability: 'sync' }, 5]
-  ])('stores any amount in bounded memtables and a bounded log: %s', async (_, options, order) => {
+  test.each<[string, OpenOptions, number]>(
+    sampleInCi(
+      [
+        ['by default', {}, 0],
+        ['with jobs in another order', {}, 7],
+        ['with a history', { historyBytes: 2 * memtableBytes }, 0],
+        ['with encryption', { encryptionKey: Buffer.alloc(32, 1) }, 3],
+        ['with large values and synced writes', { largeValueBytes: 512, durability: 'sync' }, 5]
+      ],
+      5
+    )
+  )('stores any amount in bounded memtables and a bounded log: %s', async (_, options, order) => {
     const { machine, db } = await onMachine({ memtableBytes, ...options }, new Machine(1, order))
     const large = db.put('large', 'x'.repeat(limits.slicedBytes + 1))
     let [frozenMax, logBytesMax] = [0, 0]
@@ -426,24 +432,27 @@ describe('failures', () => {
     expect([thrownBy(() => db.delSync('a')).code, db.health]).toEqual(['VARVE_POISONED', 'poisoned'])
   })
 
-  test.each([false, true])('a loop loses no write if a step of a flush fails (for ever: %s)', async (forever) => {
-    const long = value.repeat(20)
-    let failures = 0
-    for (let atCall = 1; atCall < 400; atCall += 41) {
-      const { machine, db } = await onMachine({ memtableBytes, durability: 'sync', compression: 'none' })
-      db.on('background-error', () => failures++)
-      native.memoryFaults(machine.fs, { atCall, forever })
-      const stored: string[] = []
-      try {
-        for (let i = 0; i < 30; stored.push(keyAt(i++))) db.putSync(keyAt(i), long)
-      } catch (error) {
-        expect((error as VarveError).code).toMatch(/^VARVE_(POISONED|IO_ERROR|WOULD_BLOCK)$/)
+  test.each(sampleInCi([false, true], 2))(
+    'a loop loses no write if a step of a flush fails (for ever: %s)',
+    async (forever) => {
+      const long = value.repeat(20)
+      let failures = 0
+      for (let atCall = 1; atCall < 400; atCall += 41) {
+        const { machine, db } = await onMachine({ memtableBytes, durability: 'sync', compression: 'none' })
+        db.on('background-error', () => failures++)
+        native.memoryFaults(machine.fs, { atCall, forever })
+        const stored: string[] = []
+        try {
+          for (let i = 0; i < 30; stored.push(keyAt(i++))) db.putSync(keyAt(i), long)
+        } catch (error) {
+          expect((error as VarveError).code).toMatch(/^VARVE_(POISONED|IO_ERROR|WOULD_BLOCK)$/)
+        }
+        native.memoryFaults(machine.fs, null)
+        expect((await keysAfterPowerCut(machine, db)).slice(0, stored.length)).toEqual(stored)
       }
-      native.memoryFaults(machine.fs, null)
-      expect((await keysAfterPowerCut(machine, db)).slice(0, stored.length)).toEqual(stored)
+      expect(failures).toBeGreaterThan(0)
     }
-    expect(failures).toBeGreaterThan(0)
-  })
+  )
 
   test('a member of a cluster refuses them', async () => {
     const machine = await started()

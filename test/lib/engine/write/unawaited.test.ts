@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { open } from '../../../../lib/index.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { scratch } from '../../../support/directory.ts'
 import { openMemory } from '../../support/databases.ts'
 import { type JsonDb, type Mode, modes, type Opened, openAs } from '../../support/modes.ts'
@@ -61,13 +62,16 @@ const byKind = async (calls: Promise<unknown>[]) =>
   Object.fromEntries((await Promise.all(calls)).map((value, i) => [kinds[i]?.[0], value]))
 
 describe.each(modes)('in %s', (mode) => {
-  test.each(Object.entries(obstacles))('a read sees each kind of write behind %s', async (_, obstruct) => {
-    const { db } = await filled(mode)
-    const found: Record<string, unknown> = {}
-    for (const [key, [write, read]] of kinds)
-      found[key] = (await Promise.all([obstruct(db), write(db, key), read(db, key)]))[2]
-    expect(found).toEqual(wanted)
-  })
+  test.each(sampleInCi(Object.entries(obstacles), 3))(
+    'a read sees each kind of write behind %s',
+    async (_, obstruct) => {
+      const { db } = await filled(mode)
+      const found: Record<string, unknown> = {}
+      for (const [key, [write, read]] of kinds)
+        found[key] = (await Promise.all([obstruct(db), write(db, key), read(db, key)]))[2]
+      expect(found).toEqual(wanted)
+    }
+  )
 
   test.each(Object.entries(obstacles))('a later put follows each kind of write behind %s', async (_, obstruct) => {
     const { db } = await filled(mode)

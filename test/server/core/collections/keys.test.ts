@@ -2,6 +2,7 @@
 // The other files here and test/system/cluster/collection-features.test.ts have the other rows.
 import { expect, test } from 'vitest'
 import { systemClock } from '../../../../server/base/net/clock.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { stopClock } from '../../../support/clock.ts'
 import { type Call, outcomeOf, type Words } from '../../support/decoding-client.ts'
 import { clientOf } from '../../support/served.ts'
@@ -177,7 +178,7 @@ const rows: Record<string, (call: Call, sample: Sample) => Promise<void>> = {
   }
 }
 
-test.each(Object.entries(rows))('%s', async (_, row) => {
+test.each(sampleInCi(Object.entries(rows), 2))('%s', async (_, row) => {
   const world = await filledWorld()
   await eachSample((sample) => row(world.call, sample))
   await expectNoOrphans(world)

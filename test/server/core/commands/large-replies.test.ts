@@ -13,14 +13,14 @@ const long = (i: number): string => String(10 + i).padEnd(2 ** 20, 'x')
 const digestOf = (text: unknown): string => createHash('sha1').update(String(text)).digest('hex')
 const digestsOf = (reply: unknown): string[] => [reply].flat(9).map(digestOf)
 
-test('a union that is sorted in two passes is sent once', async () => {
+test('a union that is sorted in two passes is sent once', { tags: 'long' }, async () => {
   const call = await start()
   const members = times(18, long)
   await call('ZADD', 'k', ...members.flatMap((member) => [1, member]))
   expect(digestsOf(await call('ZUNION', 1, 'k'))).toEqual(digestsOf(members))
 })
 
-test('a long element is whole each time that a reply has it', async () => {
+test('a long element is whole each time that a reply has it', { tags: 'long' }, async () => {
   const call = await start()
   const elements = times(12, (i) => long(i).slice(0, 300_000))
   await call('SET', 'string', elements[0] as string)

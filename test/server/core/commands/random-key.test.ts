@@ -55,7 +55,7 @@ test('among the keys that the user may read', async () => {
   await expectEven(skewed.filter((key) => /^(job|user):/.test(key)))
 })
 
-test('a large database is not counted, and its keys have about the same chance', async () => {
+test('a large database is not counted, and its keys have about the same chance', { tags: 'long' }, async () => {
   const store = await databaseStore()
   const groups = ['a:', `job:${'long:'.repeat(4)}`, 'job:m', 'old:', 'user:', 'zz']
   const [size, value] = [90_000, Buffer.from('1')]

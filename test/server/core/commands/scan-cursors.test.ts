@@ -1,5 +1,6 @@
 // The cursors of the four scan commands, as a client of a server sees them.
 import { expect, test } from 'vitest'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { type Call, callOf } from '../../support/decoding-client.ts'
 import { databaseStore, served } from '../../support/served.ts'
 
@@ -63,10 +64,15 @@ test('earlier cursors, their repeated use and finished scans displace no latest 
   expect((await step(call, paged[20] as string))[1]).toEqual(['n10020'])
 })
 
-test.each([
-  ['reads', ''],
-  ['writes', `redis.call('SET', 'z', cursor)`]
-])('a long script that %s keeps its cursor when it is repeated, and returns a latest one', async (_, end) => {
+test.each(
+  sampleInCi(
+    [
+      ['reads', ''],
+      ['writes', `redis.call('SET', 'z', cursor)`]
+    ],
+    2
+  )
+)('a long script that %s keeps its cursor when it is repeated, and returns a latest one', async (_, end) => {
   const call = await withKeys(4_000, 1)
   const script = `local cursor = ARGV[1]
     for step = 1, 1500 do cursor = redis.call('SCAN', cursor, 'COUNT', 1)[1] end

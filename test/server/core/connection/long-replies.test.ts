@@ -1,6 +1,7 @@
 // Tests the memory of long replies to many clients at once. The connections are in memory.
 import { expect, test } from 'vitest'
 import { MemorySocket } from '../../../../server/base/net/memory-socket.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { respOf } from '../../support/raw-client.ts'
 import { atEnd, databaseStore, FakeClock, served } from '../../support/served.ts'
 import { stopTurnClock, turns } from '../../support/turns.ts'
@@ -36,17 +37,22 @@ async function start() {
   return { server, clock, exceeded, send, read, ask, untilFull }
 }
 
-test.each([
-  ['MGET', respOf('MGET', ...Array<string>(200).fill('short')), 0],
-  ['GET', respOf('GET', 'page'), 0],
-  ['LRANGE', respOf('LRANGE', 'list', '0', '-1'), 0],
-  ['LRANGE of 240 KB', respOf('LRANGE', 'list', '0', '119'), 0],
-  ['LRANGE in chunks', respOf('LRANGE', 'long list', '0', '-1'), 0],
-  ['SORT', respOf('SORT_RO', 'list', 'ALPHA'), 0],
-  ['ECHO', respOf('ECHO', page), 0],
-  ['EVAL', script, 1],
-  ['EXEC', `${respOf('MULTI')}${respOf('INCR', 'count')}${respOf('GET', 'page')}${respOf('EXEC')}`, 1]
-])('a crowd of %s waits for memory, runs once and stays connected', async (_, request, increment) => {
+test.each(
+  sampleInCi(
+    [
+      ['MGET', respOf('MGET', ...Array<string>(200).fill('short')), 0],
+      ['GET', respOf('GET', 'page'), 0],
+      ['LRANGE', respOf('LRANGE', 'list', '0', '-1'), 0],
+      ['LRANGE of 240 KB', respOf('LRANGE', 'list', '0', '119'), 0],
+      ['LRANGE in chunks', respOf('LRANGE', 'long list', '0', '-1'), 0],
+      ['SORT', respOf('SORT_RO', 'list', 'ALPHA'), 0],
+      ['ECHO', respOf('ECHO', page), 0],
+      ['EVAL', script, 1],
+      ['EXEC', `${respOf('MULTI')}${respOf('INCR', 'count')}${respOf('GET', 'page')}${respOf('EXEC')}`, 1]
+    ],
+    3
+  )
+)('a crowd of %s waits for memory, runs once and stays connected', async (_, request, increment) => {
   const { server, exceeded, send, read, ask, untilFull } = await start()
   await ask(respOf('SET', 'count', '100'))
   const { length } = await ask(request)
@@ -102,11 +108,16 @@ test('clients that never read are closed, and the reader behind them is answered
   expect(new Set(exceeded)).toEqual(new Set(['limits.output (maxmemory-clients)']))
 })
 
-test.each([
-  ['LRANGE', respOf('LRANGE', 'list', '0', '49')],
-  ['MGET', respOf('MGET', ...Array<string>(50).fill('short'))],
-  ['EVAL', respOf('EVAL', "redis.call('INCR', 'count') return redis.call('LRANGE', 'list', 0, 49)", '0')]
-])('replies of 100 KB to %s do not wait behind unread long ones', async (_, request) => {
+test.each(
+  sampleInCi(
+    [
+      ['LRANGE', respOf('LRANGE', 'list', '0', '49')],
+      ['MGET', respOf('MGET', ...Array<string>(50).fill('short'))],
+      ['EVAL', respOf('EVAL', "redis.call('INCR', 'count') return redis.call('LRANGE', 'list', 0, 49)", '0')]
+    ],
+    3
+  )
+)('replies of 100 KB to %s do not wait behind unread long ones', async (_, request) => {
   const { send, ask, untilFull } = await start()
   const { length } = await ask(request)
   for (let i = 0; i < 10; i++) send(respOf('ECHO', page))

@@ -4,6 +4,7 @@ import { MemorySocket } from '../../../../server/base/net/memory-socket.ts'
 import type { ClientConnection } from '../../../../server/core/connection/client-connection.ts'
 import { defaultLimits } from '../../../../server/core/connection/limits.ts'
 import { type Holder, Memory } from '../../../../server/core/connection/memory.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { MemoryStore } from '../../support/memory-store.ts'
 import { respOf } from '../../support/raw-client.ts'
 import { atEnd, FakeClock, served } from '../../support/served.ts'
@@ -44,17 +45,22 @@ async function start() {
   return { server, store, exceeded, send, ask, pass, hold, counts: server.view.statistics.counts }
 }
 
-test.each([
-  ['requests', set, ok],
-  ['pipelines', set + set, ok + ok],
-  ['lines', `PUT k ${page}\n`, '+OK\n'],
-  ['transactions', `${respOf('MULTI')}${set}${respOf('EXEC')}`, `${ok}+QUEUED\r\n*1\r\n${ok}`],
-  [
-    'transactions of short commands',
-    `${respOf('MULTI')}${shortSet.repeat(100)}${respOf('EXEC')}`,
-    `${ok}${'+QUEUED\r\n'.repeat(100)}*100\r\n${ok.repeat(100)}`
-  ]
-])('long %s are not read without bound while the store stalls, and all are answered', async (_, request, reply) => {
+test.each(
+  sampleInCi(
+    [
+      ['requests', set, ok],
+      ['pipelines', set + set, ok + ok],
+      ['lines', `PUT k ${page}\n`, '+OK\n'],
+      ['transactions', `${respOf('MULTI')}${set}${respOf('EXEC')}`, `${ok}+QUEUED\r\n*1\r\n${ok}`],
+      [
+        'transactions of short commands',
+        `${respOf('MULTI')}${shortSet.repeat(100)}${respOf('EXEC')}`,
+        `${ok}${'+QUEUED\r\n'.repeat(100)}*100\r\n${ok.repeat(100)}`
+      ]
+    ],
+    5
+  )
+)('long %s are not read without bound while the store stalls, and all are answered', async (_, request, reply) => {
   const { server, exceeded, ask, pass, hold, counts } = await start()
   const release = hold()
   const replies = Promise.all(Array.from({ length: 30 }, () => ask(request)))
@@ -81,38 +87,44 @@ test('the requests of clients that come one by one and close count until they ha
   await expect.poll(() => server.memory).toMatchObject({ inputBytes: 0, runningBytes: 0 })
 })
 
-test.each(['stay', 'close'])('many short arguments wait undecoded during a stall if their clients %s', async (kind) => {
-  const { server, exceeded, send, ask, pass, hold } = await start()
-  const release = hold()
-  const requestOf = (i: number) => respOf('MSET', ...Array<string>(3_000).fill(`key${i}`))
-  const sockets = Array.from({ length: 40 }, (_, i) => send(requestOf(i)))
-  await pass(2)
-  if (kind === 'close') for (const socket of sockets) socket.end()
-  await pass(120)
-  expect((server.memory as Memory).decodedBytes).toBeLessThan(3 * MiB)
-  expect(await ask(respOf('PING'))).toBe('+PONG\r\n')
-  release()
-  await expect.poll(() => sockets.map((socket) => socket.readableLength)).toEqual(Array(40).fill(ok.length))
-  expect(exceeded).toEqual([])
-  expect(server.memory).toMatchObject({ inputBytes: 0, runningBytes: 0, decodedBytes: 0 })
-})
+test.each(sampleInCi(['stay', 'close'], 2))(
+  'many short arguments wait undecoded during a stall if their clients %s',
+  async (kind) => {
+    const { server, exceeded, send, ask, pass, hold } = await start()
+    const release = hold()
+    const requestOf = (i: number) => respOf('MSET', ...Array<string>(3_000).fill(`key${i}`))
+    const sockets = Array.from({ length: 40 }, (_, i) => send(requestOf(i)))
+    await pass(2)
+    if (kind === 'close') for (const socket of sockets) socket.end()
+    await pass(120)
+    expect((server.memory as Memory).decodedBytes).toBeLessThan(3 * MiB)
+    expect(await ask(respOf('PING'))).toBe('+PONG\r\n')
+    release()
+    await expect.poll(() => sockets.map((socket) => socket.readableLength)).toEqual(Array(40).fill(ok.length))
+    expect(exceeded).toEqual([])
+    expect(server.memory).toMatchObject({ inputBytes: 0, runningBytes: 0, decodedBytes: 0 })
+  }
+)
 
-test.each(['stay', 'close'])('short pipelines wait undecoded during a stall if their clients %s', async (kind) => {
-  const { server, exceeded, send, ask, pass, hold, counts } = await start()
-  const release = hold()
-  const pipelineOf = (i: number) => Buffer.concat(Array<Buffer>(90).fill(respOf('MSET', `key${i}`, 'v')))
-  const sockets = Array.from({ length: 100 }, (_, i) => send(pipelineOf(i)))
-  await pass(2)
-  if (kind === 'close') for (const socket of sockets) socket.end()
-  await pass(120)
-  const decoded = [...server.view.clients.values()].filter(({ link }) => link.heldBytes > 0)
-  expect(decoded.length).toBeLessThan(60)
-  expect(await ask(respOf('PING'))).toBe('+PONG\r\n')
-  release()
-  await expect.poll(() => sockets.map((socket) => socket.readableLength)).toEqual(Array(100).fill(90 * ok.length))
-  expect([exceeded, counts.writesDropped]).toEqual([[], 0])
-  expect(server.memory).toMatchObject({ inputBytes: 0, pipelineBytes: 0 })
-})
+test.each(sampleInCi(['stay', 'close'], 2))(
+  'short pipelines wait undecoded during a stall if their clients %s',
+  async (kind) => {
+    const { server, exceeded, send, ask, pass, hold, counts } = await start()
+    const release = hold()
+    const pipelineOf = (i: number) => Buffer.concat(Array<Buffer>(90).fill(respOf('MSET', `key${i}`, 'v')))
+    const sockets = Array.from({ length: 100 }, (_, i) => send(pipelineOf(i)))
+    await pass(2)
+    if (kind === 'close') for (const socket of sockets) socket.end()
+    await pass(120)
+    const decoded = [...server.view.clients.values()].filter(({ link }) => link.heldBytes > 0)
+    expect(decoded.length).toBeLessThan(60)
+    expect(await ask(respOf('PING'))).toBe('+PONG\r\n')
+    release()
+    await expect.poll(() => sockets.map((socket) => socket.readableLength)).toEqual(Array(100).fill(90 * ok.length))
+    expect([exceeded, counts.writesDropped]).toEqual([[], 0])
+    expect(server.memory).toMatchObject({ inputBytes: 0, pipelineBytes: 0 })
+  }
+)
 
 test('a pipeline that waits for memory is answered before its connection ends with a reply', async () => {
   const { server, send, pass, hold } = await start()
@@ -164,7 +176,7 @@ test('the requests of clients that do not read wait undecoded, and all are answe
   expect(server.memory).toMatchObject({ stalledBytes: 0, pipelineBytes: 0, decodedBytes: 0 })
 })
 
-test('clients that never read do not keep a pipeline waiting', async () => {
+test('clients that never read do not keep a pipeline waiting', { tags: 'long' }, async () => {
   const { exceeded, send, ask, pass } = await start()
   await ask(set)
   for (let i = 0; i < 30; i++) {

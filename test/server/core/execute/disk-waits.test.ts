@@ -10,6 +10,7 @@ import { commands } from '../../../../server/core/commands/table.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { Server } from '../../../../server/start/server.ts'
 import { type Files, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { noise } from '../../../support/layouts.ts'
 import { randomOf } from '../../../support/random.mjs'
 import { RawClient, requestOf } from '../../support/raw-client.ts'
@@ -203,10 +204,15 @@ const forms: Readonly<Record<string, (lines: readonly Line[]) => Line[]>> = {
 /** The last run under the lock may differ a little from its dry runs, and the log shares the one executor with the reads. */
 const othersMax = 3
 
-test.each(Object.keys(forms))('cold commands %s wait together, and no other client waits with them', async (form) => {
+/** In CI, each command runs in one of the forms. */
+const rowsByForm = Object.keys(forms).map(
+  (form, _, all) => [form, sampleInCi([...rows.entries()], all.length)] as const
+)
+
+test.each(rowsByForm)('cold commands %s wait together, and no other client waits with them', async (form, chosen) => {
   await using server = await opened()
   const seen: { name: string; own: number; others: number }[] = []
-  for (const [row, { line }] of rows.entries()) {
+  for (const [row, { line }] of chosen) {
     const { own, others, replies } = await server.cold(
       forms[form]?.(times(count, (i) => on(line, keyOf(row, i)))) ?? []
     )
@@ -217,7 +223,7 @@ test.each(Object.keys(forms))('cold commands %s wait together, and no other clie
     const worst = seen.toSorted((a, b) => b[by] - a[by]).slice(0, 10)
     console.log(`${form}, by ${by}: ${worst.map(({ name, own, others }) => `${name} ${own}/${others}`).join('; ')}`)
   }
-  expect(seen.filter(({ own }) => own > 0).length).toBeGreaterThan(0.75 * rows.length)
+  expect(seen.filter(({ own }) => own > 0).length).toBeGreaterThan(0.75 * chosen.length)
   expect(seen.filter(({ others }) => others > othersMax)).toEqual([])
   // Only a script itself knows which parts of a collection it needs.
   const ownMax = form === 'in a script' ? 2 * count : count

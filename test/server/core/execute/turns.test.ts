@@ -22,7 +22,7 @@ async function clientsOf(count: number, commands = commandsOfTest(false)): Promi
 
 const pipeline = (...requests: string[]): Words[] => requests.map((request) => request.split(' '))
 
-test('pipelines of many connections have the results of their single requests', async () => {
+test('pipelines of many connections have the results of their single requests', { tags: 'long' }, async () => {
   const counts = new Map<string, number>()
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
     const { violation } = await runTurns({ seed, counts })

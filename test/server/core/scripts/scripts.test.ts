@@ -2,6 +2,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { CacheMiss } from '../../../../lib/base/source.ts'
 import { LuaThread } from '../../../../server/core/lua/thread.ts'
+import { sampleInCi } from '../../../support/ci-size.ts'
 import { connectTo } from '../../support/ask.ts'
 import { requestOf } from '../../support/raw-client.ts'
 import { atEnd } from '../../support/served.ts'
@@ -178,11 +179,16 @@ test('a key does not expire during a script', async () => {
 })
 
 describe('a script without an end', () => {
-  test.each([
-    'while true do pcall(function() while true do end end) end',
-    "string.find(('a'):rep(200), ('a*'):rep(20) .. 'b')",
-    "while true do redis.call('get', 'k') end"
-  ])('is stopped at the time limit, and its writes are discarded: %s', async (endless) => {
+  test.each(
+    sampleInCi(
+      [
+        'while true do pcall(function() while true do end end) end',
+        "string.find(('a'):rep(200), ('a*'):rep(20) .. 'b')",
+        "while true do redis.call('get', 'k') end"
+      ],
+      3
+    )
+  )('is stopped at the time limit, and its writes are discarded: %s', async (endless) => {
     const { ask } = await start({ limits: { scriptMs: 200 } })
     expect(await ask('EVAL', `redis.call('set', 'k', 'x') ${endless}`, 0)).toContain('stopped after 200 ms')
     expect(await ask('INCR k')).toBe(':1')
@@ -270,18 +276,23 @@ describe('a script without an end', () => {
   })
 })
 
-test.each([
-  ["local s = 'x' while true do pcall(function() s = s .. s end) end", 'MiB of memory'],
-  ["local t = {('x'):rep(1e5)} for i = 1, 50 do t = {t, t} end return t", 'MiB of memory'],
-  ["for i = 1, 200 do redis.call('setrange', i, 2^20, 'x') end", 'returns at most 128 MiB'],
-  ["return ('a'):rep(3e5):find(('a?'):rep(3e5))", 'The script failed']
-])('a script that needs too much memory writes nothing: %s', async (script, message) => {
+test.each(
+  sampleInCi(
+    [
+      ["local s = 'x' while true do pcall(function() s = s .. s end) end", 'MiB of memory'],
+      ["local t = {('x'):rep(1e5)} for i = 1, 50 do t = {t, t} end return t", 'MiB of memory'],
+      ["for i = 1, 200 do redis.call('setrange', i, 2^20, 'x') end", 'returns at most 128 MiB'],
+      ["return ('a'):rep(3e5):find(('a?'):rep(3e5))", 'The script failed']
+    ],
+    4
+  )
+)('a script that needs too much memory writes nothing: %s', async (script, message) => {
   const { ask } = await start({ limits: { scriptBytesMax: 128 * 2 ** 20 } })
   expect(await ask('EVAL', `redis.call('set', 'k', 1) ${script}`, 0)).toContain(message)
   expect(await ask('EVAL', "return redis.call('dbsize')", 0)).toBe(':0')
 })
 
-test('limits.script_memory lets a script use more memory', async () => {
+test('limits.script_memory lets a script use more memory', { tags: 'long' }, async () => {
   const { ask } = await start({ limits: { scriptBytesMax: 2 ** 32 } })
   expect(await ask('EVAL', "local t, s = {}, ('x'):rep(2^20) for i = 1, 140 do t[i] = s .. i end return #t", 0)).toBe(
     ':140'

@@ -7,12 +7,15 @@ import { tokenAt } from '../../../../lib/engine/tree/lineage.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
 import { filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
+import { sizeInCi } from '../../../support/ci-size.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 beforeAll(useMachineTime)
 
 const visitsPerRun = campaign('faults in visits', { short: 100, long: 5000, instrumented: 40 })
 const callsPerStep = campaign('calls between the faults of a visit', { short: 5, long: 1, instrumented: 15 })
+/** A visit after a power cut has thousands of calls. */
+const stepAfter = (call: number): number => callsPerStep + sizeInCi(Math.floor(call / 10), 0)
 const { EIO, ENOSPC } = constants.errno
 const ends = ['power cut', 'kill', 'failed call', 'full disk', 'failed call, then a power cut'] as const
 type End = (typeof ends)[number]
@@ -117,7 +120,7 @@ test.each(ends)('a %s at any call of a visit loses nothing', async (end) => {
   for (const valueBytes of [[], [10], [30_000]]) {
     const visits = new Visits({})
     const plan = { end, valueBytes, syncs: true, crashSeed: 0 }
-    for (let atCall = 1, hasFailed = true; hasFailed; atCall += callsPerStep) {
+    for (let atCall = 1, hasFailed = true; hasFailed; atCall += stepAfter(atCall)) {
       await visits.run({ ...plan, valueBytes: [10], atCall: 1e9 })
       hasFailed = await visits.run({ ...plan, atCall, syncs: atCall % 2 === 0, crashSeed: atCall })
       await visits.check()

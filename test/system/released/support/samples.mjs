@@ -91,7 +91,11 @@ const samples = {
       'SET ~open {"~priority":1}',
       'SET ~planned {"~priority":1,"~due":5}'
     ],
-    reads: ['VARVE.COUNT WHERE ~urgency = [1,null]', 'VARVE.COUNT WHERE ~urgency PREFIX [1]', 'VARVE.COUNT WHERE ~due GT 1']
+    reads: [
+      'VARVE.COUNT WHERE ~urgency = [1,null]',
+      'VARVE.COUNT WHERE ~urgency PREFIX [1]',
+      'VARVE.COUNT WHERE ~due GT 1'
+    ]
   }
 }
 

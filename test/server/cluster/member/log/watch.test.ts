@@ -8,6 +8,7 @@ import { memberListOf, storedOf } from '../../../../../server/cluster/member/mem
 import { MemberView } from '../../../../../server/cluster/member/view.ts'
 import { emptyMembership } from '../../../../../server/cluster/raft/membership.ts'
 import { seedOf } from '../../../../support/campaign.ts'
+import { sampleInCi } from '../../../../support/ci-size.ts'
 import { connectTo } from '../../../support/ask.ts'
 import { atEnd, served } from '../../../support/served.ts'
 import { isAborted, pipeline, watchCases, wrongCases } from '../../../support/watch-cases.ts'
@@ -67,11 +68,16 @@ async function start() {
   return { members, storeOf, connect, transfer, held }
 }
 
-test.each([
-  ['the leader', 1, 'SET done 1'],
-  ['a follower', 2, 'SET done 1'],
-  ['a follower, with a script,', 2, 'EVAL return(1) 0']
-])('a transaction on %s is aborted by changes, and only by them', async (_where, id, request) => {
+test.each(
+  sampleInCi(
+    [
+      ['the leader', 1, 'SET done 1'],
+      ['a follower', 2, 'SET done 1'],
+      ['a follower, with a script,', 2, 'EVAL return(1) 0']
+    ],
+    3
+  )
+)('a transaction on %s is aborted by changes, and only by them', async (_where, id, request) => {
   const { connect } = await start()
   expect(await wrongCases(watchCases, [await connect(id), await connect(1)], { request })).toEqual([])
 })
