@@ -12,8 +12,7 @@ import { inRoot, runTool } from './support/project.mjs'
 helpIfAsked(import.meta.url)
 
 if (!hasTestdata || !existsSync(join(testdata, 'interaction'))) {
-  const place = testdata && ` in ${testdata}`
-  console.error(`There are no conformance files${place}. Set VARVE_RAFT_TESTDATA to the folder that has them.`)
+  console.error(`There are no conformance files in ${testdata}. Set VARVE_RAFT_TESTDATA to the folder that has them.`)
   process.exit(1)
 }
 const reporter = inRoot('test', 'server', 'cluster', 'conformance', 'reporter.ts')

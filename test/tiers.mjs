@@ -193,8 +193,10 @@ const withIoThreads = [
 /** `npm run test:long -- --release` runs every test that CI leaves out, at its short size. These lists complete its plan. */
 export const releaseCheck = {
   /** CI may skip these files, because they need mounts, strace or namespaces. So the check runs them whole. */
-  privileged: `system/cluster/partition system/library/disk-full system/library/failing-sync system/library/power-cut
-    system/processes/accounts`,
+  privileged: `system/cluster/partition system/deploy/volume system/library/disk-full system/library/failing-sync
+    system/library/power-cut system/processes/accounts`,
+  /** The releases that test/system/beside-release/ runs. */
+  builds: ['0.8.0', '0.9.0'],
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
   alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/languages
     system/server/console-browser`,

@@ -179,7 +179,7 @@ function requireCommit({ version, commit }) {
  */
 function extractSources({ version, commit }, directory) {
   const file = join(directory, 'sources.tar')
-  const unused = ['test', 'bench', 'docs'].map((folder) => `:!${folder}`)
+  const unused = [':!test', ':!bench', ':!docs']
   if (run('git', ['archive', `--output=${file}`, commit, '--', '.', ...unused]) !== 0)
     throw new ReleaseError(`git could not write the sources of varve ${version}; it says why above.`)
   if (run('tar', ['-xf', basename(file)], { cwd: directory }) !== 0)

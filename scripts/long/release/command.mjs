@@ -1,8 +1,9 @@
 // `npm run test:long -- --release`: the options and the output of the release check.
 import { availableParallelism } from 'node:os'
 import { join, relative } from 'node:path'
+import { releaseCheck } from '../../../test/tiers.mjs'
 import { commit } from '../../support/commit.mjs'
-import { root, run, scratch } from '../../support/project.mjs'
+import { output, root, run, scratch } from '../../support/project.mjs'
 import { reportRun } from '../../support/times.ts'
 import { runSideBySide, verdictOf } from './check.mjs'
 import { Fingerprints } from './fingerprints.ts'
@@ -66,13 +67,14 @@ function stop(sentence) {
 async function runAndRecord(steps, results) {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.once(signal, () => stop(`\nThe check was interrupted. "${command}" resumes it.`))
-  const state = commit()
+  const stateOfClone = () => commit() + output('git', ['diff', 'HEAD'])
+  const state = stateOfClone()
   const ended = []
   // Many tests wait for an election or a disk, so one more runs than there are cores.
   await runSideBySide(steps, availableParallelism() + 1, async (step) => {
     if (step.isAlone) console.log(`Running ${step.name} alone …`)
     const result = await runStep(step, results.directory)
-    if (commit() !== state) stop(`The clone has changed while ${step.name} ran. "git status" shows how.`)
+    if (stateOfClone() !== state) stop(`The clone has changed while ${step.name} ran. "git status" shows how.`)
     results.add(step, result)
     console.log(`${String(ended.push(result)).padStart(3)}/${steps.length}  ${textOf(result)}`)
   })
@@ -82,10 +84,12 @@ async function runAndRecord(steps, results) {
 /** @type {(steps: Step[], results: Results) => Promise<void>} */
 async function runWhole(steps, results) {
   const due = steps.filter((step) => results.isDue(step))
-  // Steps would build the release themselves, but then fail for good if the registry cannot be reached.
-  if (due.length > 0 && run(process.execPath, ['scripts/releases.mjs']) !== 0) process.exit(2)
+  // Steps would build the releases themselves, but then fail for good if the registry cannot be reached.
+  if (due.length > 0 && run(process.execPath, ['scripts/releases.mjs', ...releaseCheck.builds]) !== 0) process.exit(2)
   await runAndRecord(due, results)
-  reportRun('release', { kind: 'release', times: Object.assign({}, ...steps.map((step) => results.of(step).times)) })
+  // Programs run some files again, under a sanitizer or with I/O threads.
+  const times = steps.flatMap((step) => Object.entries(results.of(step).times).filter(([path]) => path === step.name))
+  reportRun('release', { kind: 'release', times: Object.fromEntries(times) })
 }
 
 /**

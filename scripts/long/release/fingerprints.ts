@@ -8,8 +8,10 @@ import { parseSync } from 'rolldown/utils'
 import type { Step } from './plan.mjs'
 
 const built = ['dist/**/*.{js,cjs,ts,cts,wasm,css,html,svg}', 'native/*.{cjs,cts}', 'build/Release/varve.node']
-/** The builds stand for the sources. The lists choose and order the steps, and change no result. */
-const ignored = /^(lib|server)\/(?!.*\.md$)|^test\/(tiers\.mjs|times\.json|skips\.txt)$/
+/** The build stands for these. They count only for a step that names them from the root on, as a mutant does. */
+const isSource = (path: string): boolean => /^(lib|server)\/.*\.ts$/.test(path)
+/** These choose and order the steps. */
+const lists = /^test\/(tiers\.mjs|times\.json|skips\.txt)$/
 
 /**
  * These files count only for a step that names them, or whose code has a string that matches `namedBy`, as that of a test
@@ -17,26 +19,29 @@ const ignored = /^(lib|server)\/(?!.*\.md$)|^test\/(tiers\.mjs|times\.json|skips
  */
 const areas: readonly { readonly files: RegExp; readonly namedBy?: RegExp }[] = [
   { files: /\.md$|^docs\/|^bench\/results\//, namedBy: /\.md\b|^docs(\/|$)/ },
-  { files: /^(test\/)?native\//, namedBy: /^(test\/)?native\/?$/ },
+  { files: /^(test\/)?native(-binding)?\//, namedBy: /^(test\/)?native\/?$/ },
   { files: /^bench\//, namedBy: /^bench(\/|$)/ },
   { files: /^scripts\//, namedBy: /^scripts\/?$/ },
   { files: /^\.(ci|github)\//, namedBy: /^\.(ci|github)\b/ },
-  { files: /^test\/(?!fixtures\/).*\.ts$/ }
+  { files: /^test\/(?!fixtures\/).*\.(ts|json)$/ }
 ]
 
 const isModule = (path: string): boolean => /\.[cm]?[jt]s$/.test(path)
+/** Tests read these comments: the expected output of an example, and directives. */
+const isRead = (path: string, comment: string): boolean => path.startsWith('examples/') || /^ (@ts-|asan:)/.test(comment)
 /** Each bundle and the loader have the hash of the bundle's sources, which follows their comments. */
 const hashOfSources = /^(exports\.hash =| {2}'[\w-]+':) '[0-9a-f]{16}'/gm
 
 function withoutComments(path: string, text: string): string {
   let code = ''
   let position = 0
-  for (const { start, end } of parseSync(path, text).comments) {
-    const before = text.slice(position, start).trim()
-    if (before !== '') code += `${before}\n`
-    position = end
+  for (const { start, end, value } of parseSync(path, text).comments) {
+    if (isRead(path, value)) continue
+    code += text.slice(position, start).replace(/ +$/, '')
+    const fillsItsLines = (code === '' || code.endsWith('\n')) && text[end] === '\n'
+    position = fillsItsLines ? end + 1 : end
   }
-  return (code + text.slice(position).trim()).replace(/\s*\n\s*/g, '\n').replace(hashOfSources, '')
+  return (code + text.slice(position)).replace(hashOfSources, '')
 }
 
 export class Fingerprints {
@@ -53,8 +58,9 @@ export class Fingerprints {
     const args = ['ls-files', '-z', '--cached', '--others', '--exclude-standard']
     this.#files = execFileSync('git', args, { cwd: root, encoding: 'utf8' })
       .split('\0')
-      .filter((path) => path !== '' && !ignored.test(path) && existsSync(join(root, path)))
-    const forAll = this.#files.filter((path) => areaOf(path) === undefined)
+      .filter((path) => path !== '' && !isSource(path) && !lists.test(path) && existsSync(join(root, path)))
+    const ofVitest = this.#withNamed(this.#files.filter((path) => path === 'vitest.config.ts'))
+    const forAll = [...this.#files.filter((path) => areaOf(path) === undefined), ...ofVitest]
     this.#common = process.version + this.#hashOfAll([...globSync(built, { cwd: root }), ...forAll])
   }
 
@@ -64,7 +70,8 @@ export class Fingerprints {
 
   /** The files that count for a step with these arguments of Node.js, besides those that count for all. */
   filesOf(args: readonly string[]): string[] {
-    const named = this.#withNamed(args.filter((word) => this.#files.includes(word)))
+    const isGiven = (path: string): boolean => args.some((word) => path === word || (word.endsWith('/') && path.startsWith(word)))
+    const named = this.#withNamed(this.#files.filter(isGiven))
     const strings = named.flatMap((path) => this.#stringsOf(path)).filter((text) => !text.startsWith('../'))
     const used = areas.filter(({ namedBy }) => strings.some((text) => namedBy?.test(text)))
     const ofAreas = this.#files.filter((path) => used.some((area) => area === areaOf(path)))
@@ -82,8 +89,9 @@ export class Fingerprints {
   #namedIn(path: string): string[] {
     return this.#named.getOrInsertComputed(path, () =>
       this.#stringsOf(path)
-        .flatMap((text) => text.match(/[\w./-]+\.(?:[cm]?[jt]s|cc|sh|py|tcl|txt)\b/g) ?? [])
+        .flatMap((text) => text.match(/[\w./-]+\.(?:[cm]?[jt]s|json|cc|sh|py|tcl|txt)\b/g) ?? [])
         .flatMap((name) => {
+          if (isSource(name)) return existsSync(join(this.#root, name)) ? [name] : []
           const beside = posix.join(posix.dirname(path), name)
           if (existsSync(join(this.#root, beside))) return this.#files.includes(beside) ? [beside] : []
           const ending = `/${name.replace(/^[./]*\//, '')}`
@@ -93,7 +101,7 @@ export class Fingerprints {
   }
 
   #stringsOf(path: string): string[] {
-    if (!isModule(path)) return []
+    if (!isModule(path) || isSource(path)) return []
     return [...this.#codeOf(path).matchAll(/(['"`])((?:(?!\1).)*)\1/g)].map((match) => match[2] ?? '')
   }
 

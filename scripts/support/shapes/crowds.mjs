@@ -73,5 +73,5 @@ export const crowds = {
   }
 }
 
-/** Those that CI runs. */
+/** Those that the release check runs. */
 export const shortCrowdNames = ['short arguments in one read', 'a read of long values']

@@ -81,7 +81,7 @@ export const libraryShapes = {
   'index entries: a build of many entries': [stored, (db) => db.index('length', (text) => text.length).ready]
 }
 
-/** The shapes that CI runs. */
+/** The shapes that the release check runs. */
 export const shortLibraryNames = ['put: too long a key', 'transaction: writes × long values']
 
 /** @type {(work: () => unknown) => Promise<string>} Resolves to 'answered', or to the code of varve's refusal. */

@@ -11,7 +11,7 @@ import { times } from './shape.mjs'
 
 /** @typedef {import('./shape.mjs').Shape} Shape */
 
-/** One shape of each kind, which CI runs. The data of the kind 'many pending entries' takes too long to store. */
+/** One shape of each kind, which the release check runs. The data of the kind 'many pending entries' takes too long to store. */
 export const shortNames = [
   'LLEN: stored many elements',
   'LRANGE: stored long elements',

@@ -63,6 +63,7 @@ test('status --json works on a follower', async () => {
         role: id === 1 ? 'leader' : 'follower',
         online: true,
         lag: null,
+        release: version(),
         version: id === 3 ? newestClusterVersion : undefined
       }))
     }

@@ -1,6 +1,6 @@
 // Which random test must detect which mutants. The files of test/long/ run these suites.
 import { readFileSync } from 'node:fs'
-import { afterAll, describe, test } from 'vitest'
+import { afterAll, describe, expect, test } from 'vitest'
 import { inRoot } from '../../../scripts/support/project.mjs'
 import { mixedMutants } from '../../lib/support/mixed/mutants.ts'
 import { pipelineMutants } from '../../server/cluster/support/pipelines/mutants.ts'
@@ -91,8 +91,8 @@ export function describeMutants(suite: keyof typeof suites): void {
         const { seed, reason } = await runner.detect(mutant, { storedSeed, firstSeed, seedsMax })
         seeds[name] = seed
         console.log(`${name}: seed ${seed}. ${reason.split('\n')[0]}`)
-        // vitest may hide the console output of a test that passes.
-        if (seed !== storedSeed) process.stdout.write(`Store in ${seedsFile}, under "${suite}": "${name}": ${seed}\n`)
+        // CI runs only the stored seed.
+        expect(seed, `Store in ${seedsFile}, under "${suite}": "${name}": ${seed}`).toBe(storedSeed)
       })
     }
   })

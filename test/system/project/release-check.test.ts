@@ -141,15 +141,19 @@ describe('a fingerprint', () => {
     'build/Release/varve.node': 'addon',
     'dist/bundles/base.cjs': "exports.hash = '0123456789abcdef';\nconst limit = 1;\n",
     'dist/bundles/base.cjs.map': '{}',
+    'dist/bundles/loader.cjs': "const hashes = {\n  'base': '0123456789abcdef'\n}\n",
     'dist/lib/index.d.ts': '/** Opens. */\nexport declare const open: 1\n',
     'docs/a.md': '# A',
+    'examples/a.mjs': 'console.log(1) // 1',
     'lib/index.ts': 'export const open = 1',
     'test/a.test.ts': "// Tests a.\nimport { a } from './support/a.ts'\nrun(join(here, 'child.ts'), a)\n",
-    'test/b.test.ts': "readdirSync('docs')",
+    'test/b.test.ts': "readdirSync('docs'); patch('lib/index.ts')",
     'test/fixtures/data.txt': 'data',
     'test/support/a.ts': "export { a } from './deep.ts'",
     'test/support/child.ts': 'exit(1)',
-    'test/support/deep.ts': 'export const a = 1 // One.\n'
+    'test/support/deep.ts': 'export const a = 1 // One.\n',
+    'test/support/setup.ts': 'check(1)',
+    'vitest.config.ts': "setUp('test/support/setup.ts')"
   }
   const root = scratch()
   const fingerprints = () => {
@@ -164,16 +168,20 @@ describe('a fingerprint', () => {
   execFileSync('git', ['init', '--quiet'], { cwd: root })
 
   test.each<[keyof typeof files, string, string, string]>([
-    ['test/a.test.ts', '// Tests a.', '/* Tests\n  all of a. */\n\n// And more.', ''],
+    ['test/a.test.ts', '// Tests a.', '/* Tests\n  all of a. */\n// And more.', ''],
     ['test/support/deep.ts', ' // One.', '', ''],
     ['lib/index.ts', 'export', '// Opens.\nexport', ''],
     ['dist/bundles/base.cjs', '0123', '3210', ''],
+    ['dist/bundles/loader.cjs', '0123', '3210', ''],
     ['dist/bundles/base.cjs.map', '{}', '[]', ''],
     ['dist/lib/index.d.ts', 'Opens', 'Opens a database', ''],
     ['test/a.test.ts', 'run', 'start', 'a'],
     ['test/support/deep.ts', '1', '2', 'a'],
     ['test/support/child.ts', '1', '2', 'a'],
     ['docs/a.md', 'A', 'B', 'b'],
+    ['lib/index.ts', 'open', 'open: number', 'b'],
+    ['examples/a.mjs', '// 1', '// 2', 'ab'],
+    ['test/support/setup.ts', '1', '2', 'ab'],
     ['dist/bundles/base.cjs', 'limit = 1', 'limit = 2', 'ab'],
     ['dist/lib/index.d.ts', '1', '2', 'ab'],
     ['build/Release/varve.node', 'addon', 'other', 'ab'],

@@ -34,7 +34,7 @@ interface Row {
   readonly code?: number
   /** Whether a refusal may name --start-over. */
   readonly mayHaveAll?: boolean
-  /** The columns that CI runs. */
+  /** The columns that the short form runs. */
   readonly short?: readonly Column[]
   /** Returns the master if it has changed, and the server of the commands' URL if that is not the source. */
   act(scene: Scene): Promise<{ master?: Redis; url?: Redis }> | Promise<void>

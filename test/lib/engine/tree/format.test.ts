@@ -1,4 +1,4 @@
-// A directory takes format 5 with its first write, and never by being read. test/system/released/first-write.test.ts has
+// A directory takes format 5 with its first write, and never by being read. test/system/beside-release/first-write.test.ts has
 // the directories of the releases.
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
-export const released = process.env['VARVE_RELEASED_DIR'] ?? ''
+export const released = process.env['VARVE_RELEASED_DIR'] ?? join(import.meta.dirname, '../../../../../shared/released')
 export const hasReleased = existsSync(released)
 export const absent = 'VARVE_RELEASED_DIR names no folder with the files'
 
