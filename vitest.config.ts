@@ -40,10 +40,20 @@ const long = 'test/long/**/*.test.ts'
 const tidy = 'test/tidy.test.ts'
 const timing = 'test/support/processor-time.ts'
 const setup = 'test/support/setup.ts'
-/** Most tests are too short to repay V8's work on other threads. The system tests run with its defaults. */
-const shortRunFlags = ['--no-flush-bytecode', '--single-threaded-gc', '--min-semi-space-size=16']
-// The long forms gain from inlining.
-if (!isLong) shortRunFlags.push('--no-turbo-inlining')
+/**
+ * Most tests are too short to repay V8's work on other threads. They allocate many buffers, for which it would mark the
+ * whole heap every few seconds. The system tests run with its defaults.
+ */
+const shortRunFlags = [
+  '--no-flush-bytecode',
+  '--single-threaded-gc',
+  '--min-semi-space-size=16',
+  '--initial-old-space-size=512',
+  '--no-incremental-marking',
+  '--external-memory-accounted-in-global-limit'
+]
+// Only the long forms gain from the second optimizing compiler.
+if (!isLong) shortRunFlags.push('--no-turbofan')
 const tier = process.env['VARVE_TIER']
 const outsideTier = filesOutside(tier)
 const project = (name: string, include: string[], { exclude = [], ...options }: TestProjectOptions = {}) => ({

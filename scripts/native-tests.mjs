@@ -135,6 +135,7 @@ const slowForCi = [
   'Block.AgreesWithAModel',
   'Block.DamageNeverCausesReadsOutsideOfTheBlock',
   'ColdJob.*',
+  'EmptySpans.NoPutIsMissedDuringScans',
   'Filter.HasNoFalseNegativesAndFewFalsePositives',
   'Filter.MoreBitsMeanFewerFalsePositives',
   'History.ReadsAgreeWithAModel*',

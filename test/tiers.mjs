@@ -45,44 +45,49 @@ export const features = {
 
 /** CI leaves these files out, and the single tests that have the tag `long`. The release check runs them. */
 export const longOnly = `long/
-  lib/backup/archive/clones lib/backup/archive/requests lib/backup/buckets/backups lib/campaigns/mixed-model
-  lib/changes/many-feeds lib/components/starts lib/engine/load/faults
-  server/client/indexes/remote server/cluster/shards/queries server/cluster/shards/transfers
-  server/core/collections/bitmaps server/core/commands/search/queries server/core/scripts/cluster
-  server/core/store/index-campaign server/migration/import/live server/simulation/lasting server/start/archive
-  server/start/collections server/start/streams
+  lib/backup/archive/clones lib/backup/archive/requests lib/backup/buckets/backups lib/backup/copies/giving-way
+  lib/campaigns/mixed-model lib/campaigns/tiers lib/changes/many-feeds lib/components/starts lib/engine/load/faults
+  server/client/indexes/remote server/cluster/member/slow-syncs server/cluster/shards/moves/progress
+  server/cluster/shards/queries server/cluster/shards/transfers server/core/collections/bitmaps
+  server/core/commands/search/queries server/core/connection/close-backlog server/core/connection/closes-in-one-turn
+  server/core/execute/round-trips server/core/scripts/cluster server/core/store/index-campaign
+  server/migration/import/live server/simulation/lasting server/start/archive server/start/collections
+  server/start/streams
   system/adapters/level-suite system/adapters/level-threads
   system/beside-release/
-  system/cli/cluster-nodes system/cli/cluster-recover system/cli/console system/cli/examples system/cli/operating
-  system/cli/rescue system/cli/simulate system/cli/unix-socket
+  system/cli/cluster-nodes system/cli/cluster-recover system/cli/console system/cli/examples system/cli/import-stores
+  system/cli/keys system/cli/operating system/cli/other-stores system/cli/rescue system/cli/serve system/cli/simulate
+  system/cli/unix-socket
   system/clients/bullmq-full-disk system/clients/failover system/clients/libraries system/clients/lost-leader
-  system/clients/node-redis system/clients/queue-workers system/clients/upstash-servers
-  system/cluster/all-killed system/cluster/archive system/cluster/archive-takeover
+  system/clients/node-redis system/clients/queue-workers system/clients/redis-tools system/clients/upstash
+  system/clients/upstash-servers
+  system/cluster/all-killed system/cluster/archive system/cluster/archive-takeover system/cluster/campaigns/log-groups
   system/cluster/campaigns/lost-leader system/cluster/campaigns/recovery system/cluster/changes system/cluster/cities
   system/cluster/clients system/cluster/cloned-disks system/cluster/collection-features system/cluster/disk-full
   system/cluster/drill system/cluster/embedded system/cluster/exactly-once system/cluster/growing
-  system/cluster/indexes system/cluster/joining system/cluster/languages system/cluster/long-messages
-  system/cluster/member-bounds system/cluster/members system/cluster/names system/cluster/no-room system/cluster/noise
-  system/cluster/power-cut system/cluster/rejoining system/cluster/start system/cluster/stop system/cluster/tls
-  system/cluster/transactions system/cluster/transfer system/cluster/verify system/cluster/wait-faults
-  system/cluster/waits
+  system/cluster/handover system/cluster/indexes system/cluster/joining system/cluster/languages
+  system/cluster/long-messages system/cluster/member-bounds system/cluster/members system/cluster/names
+  system/cluster/no-room system/cluster/noise system/cluster/power-cut system/cluster/rejoining
+  system/cluster/simulation system/cluster/start system/cluster/stop system/cluster/tls system/cluster/transactions
+  system/cluster/transfer system/cluster/verify system/cluster/wait-faults system/cluster/waits
   system/deploy/backups system/deploy/deploy system/deploy/docker-context system/deploy/documentation
   system/deploy/kubernetes system/deploy/monitoring
   system/docs/site
   system/library/archive system/library/archive-exit system/library/buckets system/library/cache-size
   system/library/campaigns/archive-clocks system/library/campaigns/archive-healing
-  system/library/campaigns/archive-writers system/library/campaigns/busy-crashes
-  system/library/campaigns/collection-models system/library/campaigns/collection-repair
-  system/library/campaigns/copy-faults system/library/campaigns/disk-full system/library/campaigns/encrypted/damage
+  system/library/campaigns/archive-outages system/library/campaigns/archive-writers
+  system/library/campaigns/busy-crashes system/library/campaigns/collection-models
+  system/library/campaigns/collection-repair system/library/campaigns/copy-faults system/library/campaigns/disk-full
+  system/library/campaigns/encrypted/archive-visits system/library/campaigns/encrypted/damage
   system/library/campaigns/encrypted/faults system/library/campaigns/encrypted/member-crashes
   system/library/campaigns/encrypted/mixed-model system/library/campaigns/encrypted/repair
   system/library/campaigns/encrypted/short-writes system/library/campaigns/encrypted/visits
   system/library/campaigns/member-crashes system/library/campaigns/random-indexes system/library/campaigns/recovery
-  system/library/campaigns/repair system/library/campaigns/short-writes system/library/code-cache
-  system/library/fake-timers system/library/few-descriptors system/library/file-systems system/library/full-queue
-  system/library/long-copy system/library/many-databases system/library/metamorphic system/library/open-close
-  system/library/permissions system/library/real-input system/library/refused-calls system/library/release-orders
-  system/library/sharing system/library/sync-writes
+  system/library/campaigns/repair system/library/campaigns/short-writes system/library/campaigns/value-damage
+  system/library/code-cache system/library/fake-timers system/library/few-descriptors system/library/file-systems
+  system/library/full-queue system/library/long-copy system/library/many-databases system/library/metamorphic
+  system/library/open-close system/library/permissions system/library/real-input system/library/refused-calls
+  system/library/release-orders system/library/sharing system/library/sync-writes
   system/operations/archive system/operations/dashboard system/operations/procedures system/operations/shards
   system/processes/commands system/processes/migrations system/processes/takeover
   system/project/benchmarks system/project/dist system/project/examples system/project/published-types
@@ -91,14 +96,14 @@ export const longOnly = `long/
   system/redis/follow-guard system/redis/follow-table system/redis/live system/redis/round-trip system/redis/users
   system/server/acl-like-redis system/server/additions-like-redis system/server/collection-features
   system/server/console-edits system/server/console-logins system/server/console-overview system/server/differential
-  system/server/eviction system/server/hostile system/server/keys system/server/large-requests
-  system/server/lua-like-redis system/server/misnamed-secrets system/server/request-shapes system/server/stopped-work
-  system/server/watch-limit
+  system/server/encryption system/server/eviction system/server/hostile system/server/keys
+  system/server/large-documents system/server/large-requests system/server/lua-like-redis
+  system/server/misnamed-secrets system/server/request-shapes system/server/stopped-work system/server/watch-limit
   system/shards/archive-conflict system/shards/clients system/shards/command-line system/shards/control
-  system/shards/copies system/shards/disk-snapshots system/shards/etcd system/shards/faults system/shards/health
-  system/shards/index-clients system/shards/indexes system/shards/links system/shards/local system/shards/lost
-  system/shards/null-model system/shards/open-import system/shards/operations system/shards/socket
-  system/shards/varve-client system/shards/without-etcd
+  system/shards/copies system/shards/disk-snapshots system/shards/embedded system/shards/etcd system/shards/faults
+  system/shards/health system/shards/index-clients system/shards/indexes system/shards/links system/shards/local
+  system/shards/lost system/shards/null-model system/shards/open-import system/shards/operations
+  system/shards/ownership system/shards/socket system/shards/varve-client system/shards/without-etcd
   system/tutorial`
 
 /** These stay out of CI however cheap they are: they quote the text of the sources, or need the build of a release. */

@@ -162,7 +162,7 @@ describe.each(Object.keys(validArguments) as FunctionName[])('%s', (name) => {
     })
   })
 
-  const makers = sampleInCi(Object.values(invalidValues), 4)
+  const makers = sampleInCi(Object.values(invalidValues), 8)
   test('survives invalid arguments in every position', () => {
     for (const make of makers) withObjects(() => tryInEachPosition(name, make))
   })

@@ -28,7 +28,8 @@ const areas: readonly { readonly files: RegExp; readonly namedBy?: RegExp }[] = 
 
 const isModule = (path: string): boolean => /\.[cm]?[jt]s$/.test(path)
 /** Tests read these comments: the expected output of an example, and directives. */
-const isRead = (path: string, comment: string): boolean => path.startsWith('examples/') || /^ (@ts-|asan:)/.test(comment)
+const isRead = (path: string, comment: string): boolean =>
+  path.startsWith('examples/') || /^ (@ts-|asan:)/.test(comment)
 /** Each bundle and the loader have the hash of the bundle's sources, which follows their comments. */
 const hashOfSources = /^(exports\.hash =| {2}'[\w-]+':) '[0-9a-f]{16}'/gm
 
@@ -59,7 +60,7 @@ export class Fingerprints {
     this.#files = execFileSync('git', args, { cwd: root, encoding: 'utf8' })
       .split('\0')
       .filter((path) => path !== '' && !isSource(path) && !lists.test(path) && existsSync(join(root, path)))
-    const ofVitest = this.#withNamed(this.#files.filter((path) => path === 'vitest.config.ts'))
+    const ofVitest = this.#withNamed(this.#namedIn('vitest.config.ts').filter((path) => !path.endsWith('.test.ts')))
     const forAll = [...this.#files.filter((path) => areaOf(path) === undefined), ...ofVitest]
     this.#common = process.version + this.#hashOfAll([...globSync(built, { cwd: root }), ...forAll])
   }
@@ -70,7 +71,8 @@ export class Fingerprints {
 
   /** The files that count for a step with these arguments of Node.js, besides those that count for all. */
   filesOf(args: readonly string[]): string[] {
-    const isGiven = (path: string): boolean => args.some((word) => path === word || (word.endsWith('/') && path.startsWith(word)))
+    const isGiven = (path: string): boolean =>
+      args.some((word) => path === word || (word.endsWith('/') && path.startsWith(word)))
     const named = this.#withNamed(this.#files.filter(isGiven))
     const strings = named.flatMap((path) => this.#stringsOf(path)).filter((text) => !text.startsWith('../'))
     const used = areas.filter(({ namedBy }) => strings.some((text) => namedBy?.test(text)))

@@ -114,9 +114,7 @@ class World {
   }
 }
 
-test('steady writes cost fewer bytes where the disk has room, and still fit on a tight disk', {
-  tags: 'long'
-}, async () => {
+test('steady writes cost fewer bytes where the disk has room, and still fit on a tight disk', async () => {
   const factors = []
   for (const times of [10, 1.5, 1.35]) {
     await using world = await World.loaded(1, Math.round(times * dataBytes))
@@ -126,7 +124,7 @@ test('steady writes cost fewer bytes where the disk has room, and still fit on a
   expect(factors[0]).toBeLessThan(0.6 * (factors[2] as number))
 })
 
-test('a restart keeps the runs, and scans beside the writes merge them', { tags: 'long' }, async () => {
+test('a restart keeps the runs, and scans beside the writes merge them', async () => {
   await using world = await World.loaded(1)
   while (world.runs < 5) await world.overwrite(0.05)
   await world.machine.run(world.db.close())
@@ -137,7 +135,7 @@ test('a restart keeps the runs, and scans beside the writes merge them', { tags:
   expect(world.runs).toBeLessThanOrEqual(3)
 })
 
-test('in a pause of the writes, overwritten entries pay for the merges of their runs', { tags: 'long' }, async () => {
+test('in a pause of the writes, overwritten entries pay for the merges of their runs', async () => {
   await using world = await World.loaded(1)
   await world.overwrite(1)
   const [size, written] = [world.bytes, world.written]
@@ -167,7 +165,7 @@ describe('after a load of new keys', () => {
     expect([world.written, world.runs, machineTime().timerCount]).toEqual([written, runs, 0])
   })
 
-  test('scans pay once, and only for their key range', { tags: 'long' }, async () => {
+  test('scans pay once, and only for their key range', async () => {
     await using world = await loadedAtRandom()
     await world.machine.sleep(60_000)
     const writtenFor = async (scans: number, keys: number): Promise<number> => {
@@ -210,7 +208,7 @@ test('compact() merges in parts if the disk has no room for a copy of the data',
   expect([world.runs, world.db.stats().levels[0]?.tables]).toEqual([1, 0])
 })
 
-test('a bulk load onto tiered levels bypasses the log', { tags: 'long' }, async () => {
+test('a bulk load onto tiered levels bypasses the log', async () => {
   await using world = await World.loaded(1)
   while (world.runs < 5) await world.overwrite(0.05)
   const logged = loggedBy(world.db)

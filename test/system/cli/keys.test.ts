@@ -15,7 +15,6 @@ import { serve } from '../../../server/start/index.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { Site } from '../../server/cluster/support/site.ts'
 import { served } from '../../server/start/support.ts'
-import { sampleInCi } from '../../support/ci-size.ts'
 import { scratch } from '../../support/directory.ts'
 import { filesBelow } from '../../support/marks.ts'
 import { type Ended, varve } from '../../support/varve.ts'
@@ -171,58 +170,55 @@ describe('commands', () => {
     )
   )
 
-  test.each(sampleInCi(cases, 5))(
-    '%s %s: %s',
-    async (name, flag, subject, { args = (place) => [place], ...row }: Row) => {
-      using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-      const port = /serve|console|rejoin/.test(name) ? String((await served({ temporary: true, port: 0 })).port) : ''
-      if (subject === 'bucket') source = await make('database')
-      const [encrypted, plain] = [await copier(subject, right), await copier(subject)]
-      const line = (place: string, ...more: string[]): string[] => [...name.split(' '), ...args(place, port), ...more]
-      const variable = subject === 'bucket' ? 'VARVE_ARCHIVE_ENCRYPTION_KEY' : 'VARVE_STORAGE_ENCRYPTION_KEY'
-      const misnamed = subject === 'bucket' ? 'VARVE_BUCKET_KEY' : 'VARVE_ENCRYPTION_KEY'
-      const works = row.thenFails ? saying(false, row.thenFails) : { ok: true }
+  test.each(cases)('%s %s: %s', async (name, flag, subject, { args = (place) => [place], ...row }: Row) => {
+    using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    const port = /serve|console|rejoin/.test(name) ? String((await served({ temporary: true, port: 0 })).port) : ''
+    if (subject === 'bucket') source = await make('database')
+    const [encrypted, plain] = [await copier(subject, right), await copier(subject)]
+    const line = (place: string, ...more: string[]): string[] => [...name.split(' '), ...args(place, port), ...more]
+    const variable = subject === 'bucket' ? 'VARVE_ARCHIVE_ENCRYPTION_KEY' : 'VARVE_STORAGE_ENCRYPTION_KEY'
+    const misnamed = subject === 'bucket' ? 'VARVE_BUCKET_KEY' : 'VARVE_ENCRYPTION_KEY'
+    const works = row.thenFails ? saying(false, row.thenFails) : { ok: true }
 
-      for (const given of [
-        await outcome(line(encrypted(), flag, fileOf(Buffer.from(right, 'hex')))),
-        await outcome(line(encrypted()), { [variable]: right })
-      ]) {
-        expect.soft(given, 'right').toMatchObject(works)
-        expect.soft(given.said, 'right').not.toMatch(/another key|Give its key|was not used|no key/)
-      }
-
-      const place = encrypted()
-      const before = contentsOf(place)
-      const advice = new RegExp(`${flag}|storage.encryption_key_file`)
-      expect.soft(await outcome(line(place, flag, fileOf(wrong))), 'wrong').toEqual(saying(false, advice))
-      expect.soft(await outcome(line(place, flag, right)), 'as a name').toEqual(saying(false, /not the key itself/))
-      expect.soft(await outcome(line(place, flag, fileOf(''))), 'empty file').toEqual(saying(false, /is empty/))
-      expect.soft(await outcome(line(place, `--storage-key=${right}`))).toEqual(saying(false, /unknown option/))
-      expect
-        .soft(await outcome(line(place)), 'missing')
-        .toEqual(saying(row.withoutKey !== undefined, row.withoutKey ?? advice))
-      expect.soft(contentsOf(place)).toEqual(before)
-
-      expect.soft((await outcome(line(plain()), { [misnamed]: right })).said).toContain(`Name it ${variable}.`)
-      // The verification of a copy does not use the key of the server.
-      if (name !== 'verify' || row.withoutKey === undefined)
-        for (const empty of [variable, `${variable}_FILE`])
-          expect
-            .soft(await outcome(line(plain()), { [empty]: '' }), empty)
-            .toEqual(saying(false, /_KEY(_FILE)? is empty/))
-      expect.soft(await outcome(line(plain(), flag, '')), 'empty flag').toMatchObject({ ok: false })
-      expect.soft((await outcome(line(plain()))).said, 'none').not.toMatch(/no key to|no key for|is undefined/)
-      expect
-        .soft(await outcome(line(plain(), flag, fileOf(right))), 'needless')
-        .toEqual(
-          saying(
-            row.ofPlain !== undefined,
-            row.ofPlain ?? (flag === '--storage-key-file' ? /not encrypted/ : /without a key for the bucket/)
-          )
-        )
-      expect.soft(warn.mock.calls).toEqual([])
+    for (const given of [
+      await outcome(line(encrypted(), flag, fileOf(Buffer.from(right, 'hex')))),
+      await outcome(line(encrypted()), { [variable]: right })
+    ]) {
+      expect.soft(given, 'right').toMatchObject(works)
+      expect.soft(given.said, 'right').not.toMatch(/another key|Give its key|was not used|no key/)
     }
-  )
+
+    const place = encrypted()
+    const before = contentsOf(place)
+    const advice = new RegExp(`${flag}|storage.encryption_key_file`)
+    expect.soft(await outcome(line(place, flag, fileOf(wrong))), 'wrong').toEqual(saying(false, advice))
+    expect.soft(await outcome(line(place, flag, right)), 'as a name').toEqual(saying(false, /not the key itself/))
+    expect.soft(await outcome(line(place, flag, fileOf(''))), 'empty file').toEqual(saying(false, /is empty/))
+    expect.soft(await outcome(line(place, `--storage-key=${right}`))).toEqual(saying(false, /unknown option/))
+    expect
+      .soft(await outcome(line(place)), 'missing')
+      .toEqual(saying(row.withoutKey !== undefined, row.withoutKey ?? advice))
+    expect.soft(contentsOf(place)).toEqual(before)
+
+    expect.soft((await outcome(line(plain()), { [misnamed]: right })).said).toContain(`Name it ${variable}.`)
+    // The verification of a copy does not use the key of the server.
+    if (name !== 'verify' || row.withoutKey === undefined)
+      for (const empty of [variable, `${variable}_FILE`])
+        expect
+          .soft(await outcome(line(plain()), { [empty]: '' }), empty)
+          .toEqual(saying(false, /_KEY(_FILE)? is empty/))
+    expect.soft(await outcome(line(plain(), flag, '')), 'empty flag').toMatchObject({ ok: false })
+    expect.soft((await outcome(line(plain()))).said, 'none').not.toMatch(/no key to|no key for|is undefined/)
+    expect
+      .soft(await outcome(line(plain(), flag, fileOf(right))), 'needless')
+      .toEqual(
+        saying(
+          row.ofPlain !== undefined,
+          row.ofPlain ?? (flag === '--storage-key-file' ? /not encrypted/ : /without a key for the bucket/)
+        )
+      )
+    expect.soft(warn.mock.calls).toEqual([])
+  })
 
   test.each(changes)('%s with an unchanged, swapped or missing new key', async (name) => {
     const dir = await make('database', right)

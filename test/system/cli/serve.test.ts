@@ -5,7 +5,6 @@ import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { sampleInCi } from '../../support/ci-size.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { program, startServerProcess, talk, tracked, varve } from '../../support/varve.ts'
 
@@ -83,7 +82,7 @@ test('the banner shows the addresses, the data directory and example commands', 
 })
 
 describe('stopping', () => {
-  test.each(sampleInCi(['SIGTERM', 'SIGINT'] as const, 2))(
+  test.each(['SIGTERM', 'SIGINT'] as const)(
     'exits with 0 after %s, and keeps all acknowledged writes',
     async (signal) => {
       const args = ['--port', '0', '--data-dir', dataDir(`stop-${signal}`)]
@@ -96,7 +95,7 @@ describe('stopping', () => {
     }
   )
 
-  test('clients that read no replies do not prevent it', { tags: 'long' }, async () => {
+  test('clients that read no replies do not prevent it', async () => {
     await using server = await startServerProcess(['--port', '0', '--data-dir', dataDir('deaf')])
     const value = 'v'.repeat(900_000)
     expect(await talk(server.port, `PUT long ${value}\nQUIT\n`)).toBe('+OK\n+OK\n')

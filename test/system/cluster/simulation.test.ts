@@ -38,7 +38,7 @@ async function checkedRun(options: ProductionOptions): Promise<ProductionTotals>
 }
 
 describe('simulation of production code', () => {
-  test('no seed violates a guarantee', { tags: 'long' }, async () => {
+  test('no seed violates a guarantee', async () => {
     const seeds = campaign('simulation of production', { short: 7, long: 600 })
     const first = seedOf('simulation of production')
     let sum: Sum | undefined
@@ -78,7 +78,7 @@ describe('simulation of production code', () => {
   test.each([
     [52, 'damage'],
     [1153, 'members']
-  ])('the final checks wait until replaced tables are removed: seed %i', { tags: 'long' }, async (seed, seedClass) => {
+  ])('the final checks wait until replaced tables are removed: seed %i', async (seed, seedClass) => {
     expect((await simulateProduction({ seed, steps, seedClass })).violation).toBeUndefined()
   })
 
@@ -178,13 +178,13 @@ describe('simulation of production code', () => {
     if (meetsRareEvents) expect(sum?.evicted).toBeGreaterThan(10 * seeds)
   })
 
-  test('without faults, EXEC aborts only after a write of a watched key', { tags: 'long' }, async () => {
+  test('without faults, EXEC aborts only after a write of a watched key', async () => {
     const options = { seed: 1, steps: 1_000, plan: [], seedClass: 'transactions' }
     const once = await simulateProduction(options)
     expect([once.violation, once.totals.undecided]).toEqual([undefined, 0])
   })
 
-  test('a simulation with the recorded plan is identical', { tags: 'long' }, async () => {
+  test('a simulation with the recorded plan is identical', async () => {
     const options: ProductionOptions = { seed: 3, steps: 1_000, seedClass: 'mixed' }
     const once = await simulateProduction(options)
     const lines: string[] = []

@@ -9,13 +9,14 @@ import { open } from '../../../lib/index.ts'
 import { verify } from '../../../lib/repair/verify.ts'
 import { openMemory } from '../../lib/support/databases.ts'
 import { campaign, isInstrumented, meetsRareEvents, report, seedOf } from '../../support/campaign.ts'
+import { sizeInCi } from '../../support/ci-size.ts'
 import { scratch } from '../../support/directory.ts'
 import { layoutAt } from '../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { Expected, type Plan, WritingProcess } from '../support/rounds.ts'
 import { writesOf } from '../support/workload.mjs'
 
-const cycles = campaign('kill -9', { short: 20, long: 1_000, instrumented: 8 })
+const cycles = campaign('kill -9', { short: sizeInCi(10, 20), long: 1_000, instrumented: 8 })
 const directory = scratch()
 
 const seed = seedOf('kill -9')

@@ -10,7 +10,6 @@ import { copySourceOf } from '../../../../lib/components/copying.ts'
 import { Database } from '../../../../lib/database/database.ts'
 import { CopyAttempts } from '../../../../lib/engine/tree/copy-attempts.ts'
 import { filesOf, type TableFile, type Version } from '../../../../lib/engine/tree/version.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { contentOf, namesIn, openAt } from '../../support/copies-world.ts'
 import { Machine, useMachineTime } from '../../support/machine.ts'
@@ -60,9 +59,7 @@ async function transfer(meanwhile: (added: number) => Promise<unknown> | undefin
   return { added, versions }
 }
 
-test('a copy that is faster than the rewrites ends with its first version, although the disk cannot hold two', {
-  tags: 'long'
-}, async () => {
+test('a copy that is faster than the rewrites ends with its first version, although the disk cannot hold two', async () => {
   const { versions } = await transfer((added) => write(20, (n) => (added * 30 + (n % 20)) % keys))
   expect(versions).toHaveLength(1)
 })
@@ -85,7 +82,7 @@ test('a copy that stalls gives way before a write fails, and ends with a newer v
   expect([versions.length, componentsOf(db).health.counts.stops]).toEqual([2, 0])
 })
 
-test('a copy that is slower than the rewrites says so with both rates', { tags: 'long' }, async () => {
+test('a copy that is slower than the rewrites says so with both rates', async () => {
   await expect(transfer(() => write(200))).rejects.toThrow(/The copy cannot end: it copies .*\/s, but .* at .*\/s/)
   expect(componentsOf(db).health.counts.stops).toBe(0)
 })
@@ -115,35 +112,32 @@ test('a disk that is full for another reason can be copied', async () => {
   expect([versions.length, db.stats().health]).toEqual([1, 'stopped'])
 })
 
-test.each(sampleInCi(['backup', 'checkpoint'] as const, 2))(
-  'a %s that has given way has exactly the newer tables',
-  async (call) => {
-    native.memoryCapacity(machine.fs, 1e8)
-    const components = componentsOf(db)
-    const source = copySourceOf(components)
-    const { [call]: copy } = await import(`../../../../lib/backup/copies/${call}.ts`)
-    let looks = 0
-    // The pin gives way just after the copy has chosen a replaced table.
-    const pin = () => {
-      const pinned = components.tree.pins.pinForCopy()
-      const state = async () => {
-        if (++looks !== 20) return pinned.state()
-        await write(100, (n) => (n + keys - 50) % keys).then(() => db.compact({ lt: 'key100100' }))
-        await db.compact({ gt: 'key101900' })
-        const before = pinned.state()
-        expect(components.tree.pins.giveWay(1)).toBe(true)
-        await components.fileGc.collect()
-        return before
-      }
-      return { ...pinned, state }
+test.each(['backup', 'checkpoint'] as const)('a %s that has given way has exactly the newer tables', async (call) => {
+  native.memoryCapacity(machine.fs, 1e8)
+  const components = componentsOf(db)
+  const source = copySourceOf(components)
+  const { [call]: copy } = await import(`../../../../lib/backup/copies/${call}.ts`)
+  let looks = 0
+  // The pin gives way just after the copy has chosen a replaced table.
+  const pin = () => {
+    const pinned = components.tree.pins.pinForCopy()
+    const state = async () => {
+      if (++looks !== 20) return pinned.state()
+      await write(100, (n) => (n + keys - 50) % keys).then(() => db.compact({ lt: 'key100100' }))
+      await db.compact({ gt: 'key101900' })
+      const before = pinned.state()
+      expect(components.tree.pins.giveWay(1)).toBe(true)
+      await components.fileGc.collect()
+      return before
     }
-    const { tables } = await machine.run<{ tables: number }>(copy({ ...source, pin }, `/${call}`))
-    const names = await namesIn(machine, call === 'backup' ? '/backup/tables' : '/checkpoint')
-    expect(names.filter((name) => name.includes('.sst'))).toHaveLength(tables)
-    if (call === 'backup') await machine.run(restoreIn('/backup', '/checkpoint', {}, machine.environment))
-    expect(await contentOf(machine, '/checkpoint')).toEqual(await machine.run(db.iterator().all()))
+    return { ...pinned, state }
   }
-)
+  const { tables } = await machine.run<{ tables: number }>(copy({ ...source, pin }, `/${call}`))
+  const names = await namesIn(machine, call === 'backup' ? '/backup/tables' : '/checkpoint')
+  expect(names.filter((name) => name.includes('.sst'))).toHaveLength(tables)
+  if (call === 'backup') await machine.run(restoreIn('/backup', '/checkpoint', {}, machine.environment))
+  expect(await contentOf(machine, '/checkpoint')).toEqual(await machine.run(db.iterator().all()))
+})
 
 test('a backup to a directory that fails after it has given way removes all its tables', async () => {
   native.memoryCapacity(machine.fs, 1e8)

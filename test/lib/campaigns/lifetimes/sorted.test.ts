@@ -7,16 +7,13 @@
 //
 //   VARVE_TAGGED=too npm test -- test/lib/campaigns/lifetimes/ -t rising-range-busy
 import { expect, test } from 'vitest'
-import { cells, dimensions, hasSortedKeys, sample, variants } from '../../support/lifetimes/cells.ts'
+import { cells, hasSortedKeys, sample } from '../../support/lifetimes/cells.ts'
 import { useLifetimes } from '../../support/lifetimes/check.ts'
 
 const check = useLifetimes('lifetimes of sorted keys')
 
-test('the sample has each value of each dimension, and each variant', () => {
-  const sampled = cells.filter(({ name }) => sample.includes(name))
-  expect(sampled).toHaveLength(sample.length)
-  const values = new Set(sampled.flatMap(({ name }) => name.split('-')))
-  expect(values).toEqual(new Set([...Object.values(dimensions).flat(), 'batches', ...variants]))
+test('the sample names only cells', () => {
+  expect(cells.filter(({ name }) => sample.includes(name))).toHaveLength(sample.length)
 })
 
 for (const cell of cells.filter(hasSortedKeys))

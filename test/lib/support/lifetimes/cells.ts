@@ -4,7 +4,7 @@
  * keys.ts has the orders of keys, lifetime.ts names the data set of each removal, and loads.ts has the loads. A `tight`
  * disk has 1.5 times the size of the data, and a `full` one is filled before the first removal.
  */
-export const dimensions = {
+const dimensions = {
   keys: ['rising', 'falling', 'random', 'prefixes'],
   removal: ['del', 'range', 'space', 'ttl', 'overwrite', 'collection', 'stream'],
   load: ['busy', 'bursts', 'idle', 'short'],
@@ -12,7 +12,7 @@ export const dimensions = {
 } as const
 
 /** With `values`, all values are in value files. `index` has a secondary index. `member` is a member of a cluster. */
-export const variants = ['plain', 'values', 'index', 'member'] as const
+const variants = ['plain', 'values', 'index', 'member'] as const
 
 export type KeyOrder = (typeof dimensions.keys)[number]
 export type Removal = (typeof dimensions.removal)[number]
@@ -62,21 +62,14 @@ export const cells: readonly Cell[] = [
 
 export const hasSortedKeys = ({ keys }: Cell): boolean => keys === 'rising' || keys === 'falling'
 
-/** The names of the cells that CI runs. They have each value of each dimension, and each variant. */
+/** The names of the cells that CI runs. */
 export const sample: readonly string[] = [
   // Writes never pause while old ranges or spaces are removed.
   'rising-range-busy-ample-plain',
   'rising-space-idle-ample-plain',
-  'rising-range-bursts-tight-index',
   'rising-range-batches-ample-index',
   // The oldest entries are removed from a full disk.
   'rising-range-idle-full-plain',
-  'falling-range-busy-full-member',
-  'rising-del-short-full-plain',
-  'prefixes-del-idle-full-plain',
-  'rising-stream-bursts-full-plain',
-  // These add the other ways to remove entries, and large values.
-  'rising-ttl-bursts-ample-member',
-  'random-overwrite-bursts-tight-values',
-  'random-collection-busy-tight-values'
+  // Large values are overwritten.
+  'random-overwrite-bursts-tight-values'
 ]

@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 
-export const testdata = process.env.VARVE_RAFT_TESTDATA ?? join(import.meta.dirname, '../../../../../shared/raft-testdata')
+export const testdata =
+  process.env.VARVE_RAFT_TESTDATA ?? join(import.meta.dirname, '../../../../../shared/raft-testdata')
 export const hasTestdata = existsSync(testdata)
 export const absent = 'VARVE_RAFT_TESTDATA names no folder with the files'

@@ -4,7 +4,6 @@ import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import type { StoreError } from '../../../../server/core/store/store.ts'
 import { checksOf } from '../../../../server/http/metrics/all.ts'
 import { seedOf } from '../../../support/campaign.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { randomOf } from '../../../support/random.mjs'
 import { Members } from '../support/members.ts'
 import { ServedMembers } from '../support/served-members.ts'
@@ -115,16 +114,11 @@ function testsOf(disks: Disks, seconds: number): void {
     expect(cluster.term - term).toBeLessThanOrEqual(2)
   })
 
-  test.each(
-    sampleInCi(
-      [
-        ['ends after slow writes', true, 10],
-        ['falls silent after slow writes', false, 10],
-        ['ends before any sync was slow', true, 0]
-      ],
-      3
-    )
-  )('replace a leader that %s', async (_how, isNoticed, writingSeconds) => {
+  test.each([
+    ['ends after slow writes', true, 10],
+    ['falls silent after slow writes', false, 10],
+    ['ends before any sync was slow', true, 0]
+  ])('replace a leader that %s', async (_how, isNoticed, writingSeconds) => {
     const cluster = await Cluster.start(disks.length)
     await cluster.write(1)
     cluster.disks = disks
@@ -189,17 +183,12 @@ test('one slow sync of all members does not delay the election after a split vot
 })
 
 describe('a leader', () => {
-  test.each(
-    sampleInCi(
-      [
-        ['700 ms', [700, 700, 0], 15],
-        ['200 ms', [200, 200, 0], 15],
-        ['3 s', [3_000, 3_000, 700], 25],
-        ['for ever', [hung, 700, 0], 3]
-      ],
-      4
-    )
-  )('whose syncs take %s hands over once, to the better disk', async (_time, disks, seconds) => {
+  test.each([
+    ['700 ms', [700, 700, 0], 15],
+    ['200 ms', [200, 200, 0], 15],
+    ['3 s', [3_000, 3_000, 700], 25],
+    ['for ever', [hung, 700, 0], 3]
+  ])('whose syncs take %s hands over once, to the better disk', async (_time, disks, seconds) => {
     const cluster = await Cluster.start(3)
     const { term } = cluster
     cluster.disks = disks
@@ -218,16 +207,11 @@ describe('a leader', () => {
     expect(outcomes.filter((one) => one !== 'NOT_LEADER' && one !== 'written')).toEqual([])
   })
 
-  test.each(
-    sampleInCi(
-      [
-        ['the other disks are only a little better', [900, 600, 600], [900, 600, 600]],
-        ['one of its syncs takes 1.5 s', [1_500], []],
-        ['the other disks become slow a moment after its own', [5_000], all(3, 5_000)]
-      ],
-      3
-    )
-  )('stays if %s', async (_why, first, later) => {
+  test.each([
+    ['the other disks are only a little better', [900, 600, 600], [900, 600, 600]],
+    ['one of its syncs takes 1.5 s', [1_500], []],
+    ['the other disks become slow a moment after its own', [5_000], all(3, 5_000)]
+  ])('stays if %s', async (_why, first, later) => {
     const cluster = await Cluster.start(3)
     const { term, members } = cluster
     await cluster.write(1)

@@ -6,7 +6,6 @@ import type { ClosedEvent } from '../../../../server/core/services/closed-connec
 import { DatabaseWrites } from '../../../../server/core/store/database-writes.ts'
 import { needsRequests } from '../../../../server/core/store/signals.ts'
 import type { Server } from '../../../../server/start/server.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { recordAt } from '../../cluster/shards/ownership/support.ts'
 import { ServedMembers, TickClock } from '../../cluster/support/served-members.ts'
 import { connectTo } from '../../support/ask.ts'
@@ -163,28 +162,21 @@ for (const names of all) {
 
 const needsSyncs = ([site, shape]: Names): boolean => site === 'a follower' || shape === 'scans between writes'
 
-test.each(
-  sampleInCi(
-    all.filter((names) => !needsSyncs(names)),
-    5
-  )
-)('on %s, clients that close at once share syncs and keep their order: %s', async (site, shape) => {
-  const { server, events, clients, run, jobs } = await start(site, shape)
-  await run(2, 1)
-  expect(server.view.clients.size).toBeLessThan(16)
-  expect(await jobs()).toEqual([...clients.keys()])
-  expect(events).toEqual([])
-})
+test.each(all.filter((names) => !needsSyncs(names)))(
+  'on %s, clients that close at once share syncs and keep their order: %s',
+  async (site, shape) => {
+    const { server, events, clients, run, jobs } = await start(site, shape)
+    await run(2, 1)
+    expect(server.view.clients.size).toBeLessThan(16)
+    expect(await jobs()).toEqual([...clients.keys()])
+    expect(events).toEqual([])
+  }
+)
 
-test.each<Names>(
-  sampleInCi(
-    [
-      ['a server', 'scans between writes'],
-      ['a follower', 'writes']
-    ],
-    2
-  )
-)('%s gives up the order of a backlog that needs a sync for each connection: %s', async (site, shape) => {
+test.each<Names>([
+  ['a server', 'scans between writes'],
+  ['a follower', 'writes']
+])('%s gives up the order of a backlog that needs a sync for each connection: %s', async (site, shape) => {
   const { server, events, clients, run, jobs } = await start(site, shape)
   await run(6, 1)
   expect(server.view.clients.size).toBeLessThan(20)

@@ -6,7 +6,6 @@ import { Driver } from '../../../../server/cluster/member/driver.ts'
 import { Job } from '../../../../server/core/execute/job.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import type { Server } from '../../../../server/start/server.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { scratch } from '../../../support/directory.ts'
 import { startCluster } from '../../cluster/support/steered-cluster.ts'
 import { askLines, peerAt } from '../../support/ask.ts'
@@ -112,7 +111,7 @@ async function load(server: Server, wordsOf: (i: number) => string[]): Promise<v
 }
 
 describe.each(Object.entries(loads))('2 MB of %s', (_, wordsOf) => {
-  test.each(sampleInCi([1, 2], 4))('take at most 20 commits at member %i', async (id) => {
+  test.each([1, 2])('take at most 20 commits at member %i', async (id) => {
     const { group } = await startCluster(() => ({ forwardsWrites: 'auto' }))
     const before = group.members.store(1).raftStatus.commit
     await load(group.server(id), wordsOf)

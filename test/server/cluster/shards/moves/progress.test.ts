@@ -2,7 +2,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import native from '#native'
 import { Throttle } from '../../../../../server/cluster/shards/moves/throttle.ts'
-import { sampleInCi } from '../../../../support/ci-size.ts'
 import { randomOf } from '../../../../support/random.mjs'
 import { batchOf, type Call, isSecondBatch, Shards } from './support/shards.ts'
 
@@ -126,19 +125,14 @@ describe('with 700 ms for each batch of 8 changes', () => {
 
   const keysOf = (tag: string, count: number): string[] => Array.from({ length: count }, (_, i) => `${tag}${i}`)
 
-  test.each(
-    sampleInCi(
-      [
-        [1, 12],
-        [12, 1]
-      ],
-      2
-    )
-  )('a move ends beside %i clients with %i keys, and slows down no client of other slots', async (clients, keys) => {
+  test.each([
+    [1, 12],
+    [12, 1]
+  ])('a move ends beside %i clients with %i keys, and slows down no client of other slots', async (clients, keys) => {
     expect(await moveBeside([['{a}'], ...Array(clients).fill(keysOf('{b}', keys))])).toEqual(['{b}0'])
   })
 
-  test('a move ends beside 12 clients although each batch takes three times as long', { tags: 'long' }, async () => {
+  test('a move ends beside 12 clients although each batch takes three times as long', async () => {
     expect(await moveBeside(Array(12).fill(['{b}0']), setting, 3 * syncTicks)).toEqual(['{b}0'])
   })
 
@@ -148,7 +142,7 @@ describe('with 700 ms for each batch of 8 changes', () => {
     expect(await moveBeside(lists, rotating)).toHaveLength(6)
   })
 
-  test('a client of other slots is slowed down if the move cannot read past its writes', { tags: 'long' }, async () => {
+  test('a client of other slots is slowed down if the move cannot read past its writes', async () => {
     expect(await moveBeside([keysOf('{a}', 100)])).toEqual(['{a}0'])
   })
 
@@ -224,7 +218,7 @@ describe('a move continues at its position although the source has flushed its l
     }))
 })
 
-test('a move that has filled its target is repeated only when that has more room', { tags: 'long' }, async () => {
+test('a move that has filled its target is repeated only when that has more room', async () => {
   const shards = await Shards.start({
     engine: { memtableBytes: 2 ** 16, tableBytes: 2 ** 16, limits: { diskReserveBytes: 2 ** 16 } }
   })
