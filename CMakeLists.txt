@@ -11,7 +11,8 @@
 #   VARVE_COVERAGE   counts executed lines for gcov
 #   VARVE_ADDON      builds varve.node too (always on under cmake-js)
 #   VARVE_TESTS      builds varve_tests when GoogleTest and test/native/*_test.cc are there
-#   VARVE_FOR_CI     builds varve_tests faster: without UBSan in the tests' own code, and for ThreadSanitizer only a few files
+#   VARVE_FOR_CI     compiles faster: UBSan stops without a message and leaves out the tests' own code, and ThreadSanitizer
+#                    gets only a few files of tests
 #   VARVE_UNITS      compiles many sources as one unit, as binding.gyp does, which is several times faster
 #   VARVE_CHECK      adds the target varve_check_units; no other target can be built then
 #   VARVE_WERROR     warnings are errors
@@ -22,7 +23,7 @@ set(VARVE_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
 option(VARVE_COVERAGE "Count executed lines for gcov" OFF)
 option(VARVE_ADDON "Build the addon" OFF)
 option(VARVE_TESTS "Build the tests of the core" ON)
-option(VARVE_FOR_CI "Build the tests faster" OFF)
+option(VARVE_FOR_CI "Compile faster" OFF)
 option(VARVE_UNITS "Compile many sources as one unit" OFF)
 option(VARVE_CHECK "Only check that the sources compile" OFF)
 option(VARVE_WERROR "Treat warnings as errors" OFF)
@@ -75,6 +76,10 @@ else()
     target_compile_options(varve_flags INTERFACE -fsanitize=${VARVE_SANITIZE} -fno-sanitize-recover=all
                            -fno-omit-frame-pointer -Og -g1)
     target_link_options(varve_flags INTERFACE -fsanitize=${VARVE_SANITIZE})
+  endif()
+  if(VARVE_FOR_CI AND VARVE_SANITIZE MATCHES "undefined")
+    # The check of virtual tables cannot trap.
+    target_compile_options(varve_flags INTERFACE -fsanitize-undefined-trap-on-error -fno-sanitize=vptr)
   endif()
   if(VARVE_COVERAGE)
     target_compile_options(varve_flags INTERFACE --coverage -fprofile-update=atomic -O0 -g1)

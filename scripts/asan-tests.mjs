@@ -34,7 +34,7 @@ process.exit(
       LD_PRELOAD: runtimes.join(' '),
       // Node.js does not free its memory when it exits, so leaks cannot be found here. The tests of the native core
       // find them.
-      ASAN_OPTIONS: 'detect_leaks=0:abort_on_error=0:allocator_may_return_null=1',
+      ASAN_OPTIONS: 'detect_leaks=0:abort_on_error=0:allocator_may_return_null=1:handle_sigill=1',
       UBSAN_OPTIONS: 'print_stacktrace=1:halt_on_error=1',
       VARVE_INSTRUMENTED: '1',
       VARVE_NATIVE_BINDING: inRoot('build-dev', 'address-undefined', 'varve.node')

@@ -7,7 +7,8 @@
 //   node scripts/native-tests.mjs --coverage                      counts executed lines for scripts/coverage.mjs
 //   … --addon          also builds build-dev/<variant>/varve.node (load it with VARVE_NATIVE_BINDING)
 //   … --short          as in the release check: the slowest random tests try a quarter of their seeds, and a few are left out
-//   … --ci             as in CI: --short without the tests that take seconds, in a faster build
+//   … --ci             as in CI: --short without the tests that take seconds, in a faster build. There, undefined behaviour
+//                      shows as SIGILL with a stack trace; --short names it
 //   … --no-run         only builds
 //   … --filter=Wal*    runs only matching tests, as --gtest_filter does
 //
@@ -165,7 +166,7 @@ async function runShard(shard) {
       ...(isShort && { VARVE_SHORT: '1' }),
       GTEST_TOTAL_SHARDS: String(shards),
       GTEST_SHARD_INDEX: String(shard),
-      ASAN_OPTIONS: 'detect_stack_use_after_return=1:strict_string_checks=1',
+      ASAN_OPTIONS: 'detect_stack_use_after_return=1:strict_string_checks=1:handle_sigill=1',
       UBSAN_OPTIONS: 'print_stacktrace=1',
       TSAN_OPTIONS: 'halt_on_error=1:second_deadlock_stack=1'
     }

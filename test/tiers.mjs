@@ -45,39 +45,49 @@ export const features = {
 
 /** CI leaves these files out, and the single tests that have the tag `long`. The release check runs them. */
 export const longOnly = `long/
-  lib/backup/archive/clones lib/backup/archive/requests lib/backup/buckets/backups lib/backup/copies/giving-way
-  lib/campaigns/mixed-model lib/campaigns/tiers lib/changes/many-feeds lib/components/starts lib/engine/load/faults
-  server/client/indexes/remote server/cluster/member/slow-syncs server/cluster/shards/moves/progress
-  server/cluster/shards/queries server/cluster/shards/transfers server/core/collections/bitmaps
-  server/core/commands/search/queries server/core/connection/close-backlog server/core/connection/closes-in-one-turn
-  server/core/execute/round-trips server/core/scripts/cluster server/core/store/index-campaign
-  server/migration/import/live server/simulation/lasting server/start/archive server/start/collections
-  server/start/streams
+  lib/backup/archive/clones lib/backup/archive/requests lib/backup/archive/visits lib/backup/buckets/backups
+  lib/backup/buckets/outages lib/backup/copies/databases lib/backup/copies/giving-way lib/campaigns/mixed-model
+  lib/campaigns/tiers lib/changes/many-feeds lib/collections/costs lib/components/short-run lib/components/starts
+  lib/components/visits lib/engine/compaction/appends lib/engine/compaction/file-sizes lib/engine/load/faults
+  lib/engine/read/deleted-entries lib/engine/tree/large-indexes lib/engine/tree/memory-bound
+  lib/indexes/migrated-indexes lib/indexes/nulls lib/indexes/releases lib/member/small-disk
+  server/client/indexes/remote server/cluster/forwarding/sentinel-notices server/cluster/member/slow-syncs
+  server/cluster/shards/copies server/cluster/shards/moves/moves server/cluster/shards/moves/progress
+  server/cluster/shards/queries server/cluster/shards/routing server/cluster/shards/transfers
+  server/cluster/snapshots/transfer server/core/collections/bitmaps server/core/collections/clients
+  server/core/commands/eviction server/core/commands/search/queries server/core/connection/close-backlog
+  server/core/connection/closes server/core/connection/closes-in-one-turn server/core/execute/atomic-sections
+  server/core/execute/round-trips server/core/execute/shared-saves server/core/scripts/cluster
+  server/core/store/index-campaign server/core/store/index-sweeps server/http/rest/crowds server/http/rest/tokens
+  server/migration/import/live server/simulation/lasting server/start/archive server/start/certificates
+  server/start/collections server/start/streams
   system/adapters/level-suite system/adapters/level-threads
   system/beside-release/
-  system/cli/cluster-nodes system/cli/cluster-recover system/cli/console system/cli/examples system/cli/import-stores
-  system/cli/keys system/cli/operating system/cli/other-stores system/cli/rescue system/cli/serve system/cli/simulate
-  system/cli/unix-socket
+  system/cli/cluster-nodes system/cli/cluster-recover system/cli/console system/cli/examples system/cli/import
+  system/cli/import-stores system/cli/keys system/cli/operating system/cli/other-stores system/cli/rescue
+  system/cli/serve system/cli/shell-terminal system/cli/simulate system/cli/unix-socket
   system/clients/bullmq-full-disk system/clients/failover system/clients/libraries system/clients/lost-leader
   system/clients/node-redis system/clients/queue-workers system/clients/redis-tools system/clients/upstash
   system/clients/upstash-servers
   system/cluster/all-killed system/cluster/archive system/cluster/archive-takeover system/cluster/campaigns/log-groups
   system/cluster/campaigns/lost-leader system/cluster/campaigns/recovery system/cluster/changes system/cluster/cities
   system/cluster/clients system/cluster/cloned-disks system/cluster/collection-features system/cluster/disk-full
-  system/cluster/drill system/cluster/embedded system/cluster/exactly-once system/cluster/growing
-  system/cluster/handover system/cluster/indexes system/cluster/joining system/cluster/languages
-  system/cluster/long-messages system/cluster/member-bounds system/cluster/members system/cluster/names
-  system/cluster/no-room system/cluster/noise system/cluster/power-cut system/cluster/rejoining
+  system/cluster/drains system/cluster/drill system/cluster/embedded system/cluster/exactly-once
+  system/cluster/growing system/cluster/handover system/cluster/indexes system/cluster/joining
+  system/cluster/languages system/cluster/long-messages system/cluster/member-bounds system/cluster/members
+  system/cluster/names system/cluster/no-room system/cluster/noise system/cluster/power-cut system/cluster/rejoining
   system/cluster/simulation system/cluster/start system/cluster/stop system/cluster/tls system/cluster/transactions
-  system/cluster/transfer system/cluster/verify system/cluster/wait-faults system/cluster/waits
+  system/cluster/transfer system/cluster/verification system/cluster/verify system/cluster/wait-faults
+  system/cluster/waits
   system/deploy/backups system/deploy/deploy system/deploy/docker-context system/deploy/documentation
   system/deploy/kubernetes system/deploy/monitoring
   system/docs/site
   system/library/archive system/library/archive-exit system/library/buckets system/library/cache-size
   system/library/campaigns/archive-clocks system/library/campaigns/archive-healing
-  system/library/campaigns/archive-outages system/library/campaigns/archive-writers
-  system/library/campaigns/busy-crashes system/library/campaigns/collection-models
-  system/library/campaigns/collection-repair system/library/campaigns/copy-faults system/library/campaigns/disk-full
+  system/library/campaigns/archive-outages system/library/campaigns/archive-visits
+  system/library/campaigns/archive-writers system/library/campaigns/busy-crashes
+  system/library/campaigns/collection-models system/library/campaigns/collection-repair
+  system/library/campaigns/copy-faults system/library/campaigns/disk-full
   system/library/campaigns/encrypted/archive-visits system/library/campaigns/encrypted/damage
   system/library/campaigns/encrypted/faults system/library/campaigns/encrypted/member-crashes
   system/library/campaigns/encrypted/mixed-model system/library/campaigns/encrypted/repair
@@ -89,21 +99,24 @@ export const longOnly = `long/
   system/library/open-close system/library/permissions system/library/real-input system/library/refused-calls
   system/library/release-orders system/library/sharing system/library/sync-writes
   system/operations/archive system/operations/dashboard system/operations/procedures system/operations/shards
-  system/processes/commands system/processes/migrations system/processes/takeover
+  system/processes/accounts system/processes/commands system/processes/migrations system/processes/takeover
   system/project/benchmarks system/project/dist system/project/examples system/project/published-types
   system/project/scripts system/project/shell-scripts
-  system/redis/aof system/redis/dump system/redis/export system/redis/field-expiry system/redis/follow
-  system/redis/follow-guard system/redis/follow-table system/redis/live system/redis/round-trip system/redis/users
+  system/redis/aof system/redis/aof-files system/redis/dump system/redis/export system/redis/field-expiry
+  system/redis/follow system/redis/follow-guard system/redis/follow-table system/redis/live system/redis/round-trip
+  system/redis/users
   system/server/acl-like-redis system/server/additions-like-redis system/server/collection-features
   system/server/console-edits system/server/console-logins system/server/console-overview system/server/differential
   system/server/encryption system/server/eviction system/server/hostile system/server/keys
   system/server/large-documents system/server/large-requests system/server/lua-like-redis
-  system/server/misnamed-secrets system/server/request-shapes system/server/stopped-work system/server/watch-limit
-  system/shards/archive-conflict system/shards/clients system/shards/command-line system/shards/control
-  system/shards/copies system/shards/disk-snapshots system/shards/embedded system/shards/etcd system/shards/faults
-  system/shards/health system/shards/index-clients system/shards/indexes system/shards/links system/shards/local
-  system/shards/lost system/shards/null-model system/shards/open-import system/shards/operations
-  system/shards/ownership system/shards/socket system/shards/varve-client system/shards/without-etcd
+  system/server/misnamed-secrets system/server/request-shapes system/server/stopped-restore system/server/stopped-work
+  system/server/watch-limit
+  system/shards/archive-conflict system/shards/check system/shards/clients system/shards/command-line
+  system/shards/control system/shards/controller system/shards/copies system/shards/disk-snapshots
+  system/shards/embedded system/shards/etcd system/shards/faults system/shards/health system/shards/index-clients
+  system/shards/indexes system/shards/links system/shards/local system/shards/lost system/shards/null-model
+  system/shards/open-import system/shards/operations system/shards/ownership system/shards/socket
+  system/shards/varve-client system/shards/without-etcd
   system/tutorial`
 
 /** These stay out of CI however cheap they are: they quote the text of the sources, or need the build of a release. */
@@ -199,7 +212,7 @@ const withIoThreads = [
 export const releaseCheck = {
   /** CI may skip these files, because they need mounts, strace or namespaces. So the check runs them whole. */
   privileged: `system/cluster/partition system/deploy/volume system/library/disk-full system/library/failing-sync
-    system/library/power-cut system/processes/accounts`,
+    system/library/power-cut`,
   /** The releases that test/system/beside-release/ runs. */
   builds: ['0.8.0', '0.9.0'],
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */

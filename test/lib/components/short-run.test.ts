@@ -10,7 +10,6 @@ import { Evictor } from '../../../lib/eviction/evictor.ts'
 import { InitialScan } from '../../../lib/eviction/size-estimate.ts'
 import { type OpenOptions, open } from '../../../lib/index.ts'
 import { StepRunner } from '../../../lib/indexes/local/steps.ts'
-import { sampleInCi } from '../../support/ci-size.ts'
 import { scratchInMemory } from '../../support/directory.ts'
 import { withoutActivationTimer } from '../support/activation.ts'
 import { keyAt, keysFrom, subkeyBytes } from '../support/caches.ts'
@@ -69,17 +68,12 @@ async function timeOfClose(db: Database, timeoutMs?: number): Promise<number> {
 
 describe('runs that replace the same data keep the files in proportion to it', () => {
   const dataBytes = 5 * MiB
-  test.each(
-    sampleInCi(
-      [
-        ['close', 2000, false, (db: Database, all: never) => db.batchSync(all)],
-        ['close, with large values', 8000, false, (db: Database, all: never) => db.batch(all)],
-        ['a kill after batchSync', 2000, true, (db: Database, all: never) => db.batchSync(all, { sync: true })],
-        ['a kill after batch', 8000, true, (db: Database, all: never) => db.batch(all, { sync: true })]
-      ],
-      4
-    )
-  )('%s', async (_, valueBytes, isKilled, write) => {
+  test.each([
+    ['close', 2000, false, (db: Database, all: never) => db.batchSync(all)],
+    ['close, with large values', 8000, false, (db: Database, all: never) => db.batch(all)],
+    ['a kill after batchSync', 2000, true, (db: Database, all: never) => db.batchSync(all, { sync: true })],
+    ['a kill after batch', 8000, true, (db: Database, all: never) => db.batch(all, { sync: true })]
+  ])('%s', async (_, valueBytes, isKilled, write) => {
     const series = new Series({ memtableBytes: 4 * MiB })
     const all = rows(dataBytes, valueBytes)
     for (let run = 0; run < (isKilled ? 16 : 6); run++) {
@@ -214,16 +208,11 @@ describe('indexes', () => {
   describe.each(kinds)('by %s', (kind) => {
     const declare = declarations[kind]
 
-    test.each(
-      sampleInCi(
-        [
-          ['a first run', (db: Database) => [declare(db), fill(db)]],
-          ['a run that only declares it', declare],
-          ['a long run', (db: Database) => sleep(machineTime(), 90_000).then(() => declare(db))]
-        ],
-        3
-      )
-    )('is complete after the close of %s', async (name, work) => {
+    test.each([
+      ['a first run', (db: Database) => [declare(db), fill(db)]],
+      ['a run that only declares it', declare],
+      ['a long run', (db: Database) => sleep(machineTime(), 90_000).then(() => declare(db))]
+    ])('is complete after the close of %s', async (name, work) => {
       const series = new Series()
       if (name !== 'a first run') await series.run(fill)
       await series.run(work)
@@ -242,18 +231,13 @@ describe('indexes', () => {
       })
     })
 
-    test.each(
-      sampleInCi<[string, (db: Database) => unknown]>(
-        [
-          ['a write', (db) => void db.space('users').putSync(keyAt(0), '{"key":"other"}')],
-          ['a use of ready', (db) => void declare(db).ready.catch(() => undefined)],
-          ['a query', async (db) => expect(await declare(db).count()).toBe(count)],
-          ['a verification', async (db) => expect(await declare(db).verify()).toMatchObject({ ok: true })],
-          ['the time', () => sleep(machineTime(), 30_000)]
-        ],
-        3
-      )
-    )('an interrupted build is started by %s', async (_, work) => {
+    test.each<[string, (db: Database) => unknown]>([
+      ['a write', (db) => void db.space('users').putSync(keyAt(0), '{"key":"other"}')],
+      ['a use of ready', (db) => void declare(db).ready.catch(() => undefined)],
+      ['a query', async (db) => expect(await declare(db).count()).toBe(count)],
+      ['a verification', async (db) => expect(await declare(db).verify()).toMatchObject({ ok: true })],
+      ['the time', () => sleep(machineTime(), 30_000)]
+    ])('an interrupted build is started by %s', async (_, work) => {
       const series = await interrupted(declare)
       await series.run((db) => {
         declare(db)

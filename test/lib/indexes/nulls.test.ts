@@ -4,7 +4,6 @@ import { timers } from '../../../lib/base/timers.ts'
 import { Database } from '../../../lib/database/database.ts'
 import { open, verify } from '../../../lib/index.ts'
 import { LocalReader } from '../../../lib/indexes/local/reader.ts'
-import { sampleInCi } from '../../support/ci-size.ts'
 import { scratch } from '../../support/directory.ts'
 import { type JsonDb, modes, openAs } from '../support/modes.ts'
 import { collectWarnings } from '../support/warnings.ts'
@@ -183,7 +182,7 @@ describe('the first page by a field', () => {
     expect(await cost(db)).toBe(count + 3)
   })
 
-  test.each(sampleInCi(modes, 3))('stops scanning in %s, and follows all writes', async (mode) => {
+  test.each(modes)('stops scanning in %s, and follows all writes', async (mode) => {
     const { db, owner } = await openAs(mode)
     await db.load(Object.entries(numbered))
     await owner.index('n', 'n').ready
@@ -225,7 +224,7 @@ describe('the first page by a field', () => {
     expect(await keysOf(db, { ...first, snapshot: before })).toBe('x y1 y2')
   })
 
-  test.each(sampleInCi(modes, 3))('has the entries of a bulk load in %s', async (mode) => {
+  test.each(modes)('has the entries of a bulk load in %s', async (mode) => {
     const { db, owner } = await openAs(mode, { memtableBytes: 2 ** 16 })
     await owner.load(Object.entries(numbered))
     await owner.index('n', 'n').ready
@@ -298,7 +297,7 @@ describe('the first page by a field', () => {
     expect(await keysOf(db, { ...first, snapshot })).toBe('z k0 k1')
   })
 
-  test.each(sampleInCi(modes, 3))('is right in concurrent queries and writes in %s', async (mode) => {
+  test.each(modes)('is right in concurrent queries and writes in %s', async (mode) => {
     const { db, owner } = await openAs(mode)
     await owner.load(Object.entries(numbered))
     await owner.index('n', 'n').ready

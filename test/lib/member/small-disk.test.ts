@@ -3,7 +3,6 @@ import { beforeEach, expect, test } from 'vitest'
 import native from '#native'
 import { Database } from '../../../lib/database/database.ts'
 import { batchesOf, type Member } from '../../../lib/member/member.ts'
-import { sampleInCi } from '../../support/ci-size.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { noiseBytes } from '../../support/layouts.ts'
 import { directory, type Machine, useMachineTime } from '../support/machine.ts'
@@ -39,15 +38,10 @@ beforeEach(async () => {
   await write(keys, 1)
 })
 
-test.each(
-  sampleInCi(
-    [
-      ['log', false],
-      ['tables and log', true]
-    ],
-    2
-  )
-)('no put is refused for the %s of a stalled snapshot', async (_, keepsTables) => {
+test.each([
+  ['log', false],
+  ['tables and log', true]
+])('no put is refused for the %s of a stalled snapshot', async (_, keepsTables) => {
   const pin = keepsTables ? member.pinForCopy(() => {}) : undefined
   member.keepFrom(Number.POSITIVE_INFINITY, member.applied.index)
   await write(keys)

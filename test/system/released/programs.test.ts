@@ -7,9 +7,8 @@ import { skipUnless } from '../../support/skip.ts'
 import { root, runNode } from '../../support/varve.ts'
 import { absent, hasReleased, namesIn, released } from './support/releases.ts'
 
-/** CI runs the program of the library, and opens the data of each format. */
+/** CI opens the data of each format, and of the last release. The release check adds the others. */
 const commands = [
-  'api/library.mjs',
   'format-2.mjs open',
   'format-3.mjs open',
   'format-4.mjs open',
@@ -17,6 +16,7 @@ const commands = [
   '1b9da502/data.mjs open'
 ]
 const longCommands = [
+  'api/library.mjs',
   'api/types.mjs',
   'api/cli.mjs',
   'api/server.mjs',

@@ -7,7 +7,6 @@ import { type Database, open, repair, restore, verify, verifyBackup } from '../.
 import { keyOption } from '../../../../lib/options/values.ts'
 import { errorReply, type MockRequest } from '../../../support/buckets/mock-s3.ts'
 import { type HeldTime, holdTime } from '../../../support/buckets/time.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { scratch } from '../../../support/directory.ts'
 import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
@@ -77,29 +76,26 @@ describe('an outage', () => {
     }
   )
 
-  test.each(sampleInCi(['backup', 'archive'], 2))(
-    'after the first answer does not end the reading of the %s',
-    async (kind) => {
-      const db = await (kind === 'backup' ? withThreeTables() : archived())
-      await (kind === 'backup' ? db.backup(world.url, world.bucket) : world.write(db, 'd'))
-      await db.close()
-      time = holdTime()
-      for (const call of [() => restore(world.url, scratch(), access()), () => verifyBackup(world.url, access())]) {
-        const counts = new Map<string, number>()
-        waits = []
-        world.s3.requests.length = 0
-        // Each request but the first succeeds at its sixth attempt.
-        world.s3.fault = ({ key, query }) => {
-          if (world.s3.requests.length === 1) return undefined
-          const count = 1 + (counts.get(key + query) ?? 0)
-          counts.set(key + query, count)
-          return count % 6 === 0 ? undefined : 503
-        }
-        expect(await call()).not.toMatchObject({ ok: false })
-        expect([waits[0], waits.at(-1)]).toEqual([true, false])
+  test.each(['backup', 'archive'])('after the first answer does not end the reading of the %s', async (kind) => {
+    const db = await (kind === 'backup' ? withThreeTables() : archived())
+    await (kind === 'backup' ? db.backup(world.url, world.bucket) : world.write(db, 'd'))
+    await db.close()
+    time = holdTime()
+    for (const call of [() => restore(world.url, scratch(), access()), () => verifyBackup(world.url, access())]) {
+      const counts = new Map<string, number>()
+      waits = []
+      world.s3.requests.length = 0
+      // Each request but the first succeeds at its sixth attempt.
+      world.s3.fault = ({ key, query }) => {
+        if (world.s3.requests.length === 1) return undefined
+        const count = 1 + (counts.get(key + query) ?? 0)
+        counts.set(key + query, count)
+        return count % 6 === 0 ? undefined : 503
       }
+      expect(await call()).not.toMatchObject({ ok: false })
+      expect([waits[0], waits.at(-1)]).toEqual([true, false])
     }
-  )
+  })
 
   test('ends a transfer after five minutes, or after five attempts if the bucket has never answered', async () => {
     time = holdTime()
@@ -194,17 +190,12 @@ describe('a restore', () => {
       expect(existsSync(path)).toBe(false)
     })
 
-    test.each(
-      sampleInCi(
-        [
-          ['in plain text', undefined, undefined],
-          ['with its data key', key, [key]],
-          ['with a new data key', key, [newKey, key]],
-          ['and encrypts plain tables', undefined, [newKey]]
-        ],
-        3
-      )
-    )('continues %s', async (_, ofSource, storageKey) => {
+    test.each([
+      ['in plain text', undefined, undefined],
+      ['with its data key', key, [key]],
+      ['with a new data key', key, [newKey, key]],
+      ['and encrypts plain tables', undefined, [newKey]]
+    ])('continues %s', async (_, ofSource, storageKey) => {
       if (kind === 'archive') await archived(keyOption(ofSource))
       else await (await withThreeTables(keyOption(ofSource))).backup(world.url, world.bucket)
       const call = () => restoreIt(storageKey && { storageKey, allowPlain: true })

@@ -153,9 +153,7 @@ describe.each([
   })
 })
 
-test('the generations of restoreIfMissing are one database, also if some make no backup', {
-  tags: 'long'
-}, async () => {
+test('the generations of restoreIfMissing are one database, also if some make no backup', async () => {
   const archive = { url: pathToFileURL(at('archive')).href, restoreIfMissing: true }
   for (let generation = 0; generation < 7; generation++) {
     rmSync(at('data'), { recursive: true, force: true })

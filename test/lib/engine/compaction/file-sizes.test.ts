@@ -132,7 +132,7 @@ describe('joins of small files', () => {
     expect(world.db.stats().values.garbageBytes).toBe(0)
   })
 
-  test('keep the values and the garbage of a real database', { tags: 'long' }, async () => {
+  test('keep the values and the garbage of a real database', async () => {
     await using world = await ValueWorld.open({ memtableBytes: 16 << 10 })
     let joins = 0
     world.db.on('compaction', ({ reason }) => {

@@ -5,7 +5,6 @@ import native from '#native'
 import type { TableFile } from '../../../../lib/engine/tree/version.ts'
 import type { Database } from '../../../../lib/index.ts'
 import { disjointRuns } from '../../../../lib/repair/files/tables.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { openMemory, withTinyCache } from '../../support/databases.ts'
 
 const MiB = 2 ** 20
@@ -21,16 +20,11 @@ function countedBytes(db: Database): number {
   return memtableBytes + pinnedBytes + cacheBytes
 }
 
-test.each(
-  sampleInCi(
-    [
-      { keyBytes: 16, valueBytes: 1000, count: 25_000, readsMax: 3 },
-      { keyBytes: 16, valueBytes: 16, count: 200_000, readsMax: 3 },
-      { keyBytes: 90, valueBytes: 5000, count: 6000, readsMax: 4 }
-    ],
-    3
-  )
-)('$count values of $valueBytes bytes take the memory of a tenth of them', async (shape) => {
+test.each([
+  { keyBytes: 16, valueBytes: 1000, count: 25_000, readsMax: 3 },
+  { keyBytes: 16, valueBytes: 16, count: 200_000, readsMax: 3 },
+  { keyBytes: 90, valueBytes: 5000, count: 6000, readsMax: 4 }
+])('$count values of $valueBytes bytes take the memory of a tenth of them', async (shape) => {
   const { keyBytes, valueBytes, count, readsMax } = shape
   const options = { memoryBytes: 2 * MiB, blockCacheBytes: MiB, durability: 'os' } as const
   const valueAt = (i: number): string => `${i} `.padEnd(valueBytes, 'v')
@@ -103,7 +97,7 @@ test.each([true, false])('a new table has its index and filter cached if there w
   expect(db.stats().reads.cachePartBytes === before).toBe(hasGets)
 })
 
-test('approximateSize reads the indexes of only some of many value files', { tags: 'long' }, async () => {
+test('approximateSize reads the indexes of only some of many value files', async () => {
   const fs = native.memoryFileSystem()
   const options = { memtableBytes: 64 << 10, compression: 'none' } as const
   {

@@ -10,7 +10,6 @@ import { ShardsTarget } from '../../../../server/migration/import/targets/shards
 import { routingSettings } from '../../../../server/tooling/connection/shard-routing.ts'
 import { withShards } from '../../../../server/tooling/connection/shards.ts'
 import { Wire } from '../../../../server/tooling/connection/wire.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { run } from '../../cli/support/in-process.ts'
 import { useCheapHashes } from '../../support/users.ts'
@@ -68,16 +67,11 @@ function refuse(line: string, refusal: string, times: number): void {
   atEnd(() => spy.mockRestore())
 }
 
-test.each(
-  sampleInCi(
-    [
-      ['an aborted move', `TRYAGAIN ${handoverText}`, 1],
-      ['an election between two writes', `CLUSTERDOWN ${noLeaderTexts.none}`, 1],
-      ['a long election', `CLUSTERDOWN ${noLeaderTexts.none}`, 20]
-    ],
-    3
-  )
-)('an import outlasts %s, although the shard would execute its later writes', async (_, refusal, times) => {
+test.each([
+  ['an aborted move', `TRYAGAIN ${handoverText}`, 1],
+  ['an election between two writes', `CLUSTERDOWN ${noLeaderTexts.none}`, 1],
+  ['a long election', `CLUSTERDOWN ${noLeaderTexts.none}`, 20]
+])('an import outlasts %s, although the shard would execute its later writes', async (_, refusal, times) => {
   const site = await ServedShards.start({ a: 1 })
   refuse('RPUSH a 1', refusal, times)
   await withImport(site, async (target) => {
@@ -184,7 +178,7 @@ test('a shard that is down fails its own keys, with the exit code of a connectio
   expect(await varve('get', 'b')).toMatchObject({ code: 0, stdout: '1\n' })
 })
 
-test('an import waits for an election', { tags: 'long' }, async () => {
+test('an import waits for an election', async () => {
   const site = await ServedShards.start({ a: 1, b: 2 })
   await site.move('a', 'b', upper)
   const [first, second] = [site.member('b', 1), site.member('b', 2)]

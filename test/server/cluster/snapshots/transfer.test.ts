@@ -21,7 +21,6 @@ import type { InstallSnapshot, Status } from '../../../../server/cluster/raft/ty
 import type { SnapshotEvent, SnapshotStore } from '../../../../server/cluster/snapshots/context.ts'
 import { Snapshots } from '../../../../server/cluster/snapshots/snapshots.ts'
 import { TransportFault } from '../../../../server/cluster/transport/fault.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { scratch } from '../../../support/directory.ts'
 import { noiseBytes } from '../../../support/layouts.ts'
 
@@ -316,9 +315,7 @@ test('a receiver that has lost a released table gets newer tables', async () => 
   expect(await keptTables()).toBe(0)
 })
 
-test('a transfer that is slower than the rewrites logs both rates, and ends when they stop', {
-  tags: 'long'
-}, async () => {
+test('a transfer that is slower than the rewrites logs both rates, and ends when they stop', async () => {
   await node(leader).member.database.compact()
   world.onChunk = () =>
     rewrite(1)
@@ -438,35 +435,33 @@ async function fetchEntries(): Promise<void> {
   world.stall = undefined
 }
 
-test.each(
-  sampleInCi(
-    [
-      ['without a key', undefined],
-      ['encrypted', '1a'.repeat(32)]
-    ],
-    2
-  )
-)('a leader with little room sends the new entries during the transfer, which outlast a restart %s', async (_, key) => {
-  const { member } = node(leader)
-  const directory = join(root, `${receiver}`)
-  await stop(receiver)
-  rmSync(directory, { recursive: true })
-  world.receiverKey = key
-  const identity = { clusterId: 'lakes', memberId: receiver, membership: { membership: emptyMembership } }
-  await becomeMember(directory, identity, { ...engine, ...(key && { encryptionKey: key }) })
-  await start(receiver)
-  await fetchEntries()
-  expect(readFileSync(join(incoming(), 'log', '3-3')).includes('key 3')).toBe(key === undefined)
-  await stop(receiver).then(() => start(receiver))
-  member.keepFrom(Number.POSITIVE_INFINITY)
-  member.reclaim()
-  await expect.poll(() => member.log.firstIndex).toBeGreaterThan(3)
-  await send()
-  expect(world.installed).toMatchObject([{ snapshot: { index: 2 } }])
-  await expect.poll(() => readdirSync(incoming())).toEqual([])
-  await expectReceived(4)
-  expect(receivedTables()).toBeLessThan(1)
-})
+test.each([
+  ['without a key', undefined],
+  ['encrypted', '1a'.repeat(32)]
+])(
+  'a leader with little room sends the new entries during the transfer, which outlast a restart %s',
+  async (_, key) => {
+    const { member } = node(leader)
+    const directory = join(root, `${receiver}`)
+    await stop(receiver)
+    rmSync(directory, { recursive: true })
+    world.receiverKey = key
+    const identity = { clusterId: 'lakes', memberId: receiver, membership: { membership: emptyMembership } }
+    await becomeMember(directory, identity, { ...engine, ...(key && { encryptionKey: key }) })
+    await start(receiver)
+    await fetchEntries()
+    expect(readFileSync(join(incoming(), 'log', '3-3')).includes('key 3')).toBe(key === undefined)
+    await stop(receiver).then(() => start(receiver))
+    member.keepFrom(Number.POSITIVE_INFINITY)
+    member.reclaim()
+    await expect.poll(() => member.log.firstIndex).toBeGreaterThan(3)
+    await send()
+    expect(world.installed).toMatchObject([{ snapshot: { index: 2 } }])
+    await expect.poll(() => readdirSync(incoming())).toEqual([])
+    await expectReceived(4)
+    expect(receivedTables()).toBeLessThan(1)
+  }
+)
 
 test('fetched entries that a newer snapshot contains leave their room to it', async () => {
   await fetchEntries()

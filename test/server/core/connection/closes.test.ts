@@ -9,7 +9,6 @@ import { ok } from '../../../../server/base/protocol/reply.ts'
 import type { Command } from '../../../../server/core/commands/base/command.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
 import { needsRequests } from '../../../../server/core/store/signals.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { scratch } from '../../../support/directory.ts'
 import { needsReactor, needsUnixSockets, skipUnless } from '../../../support/skip.ts'
 import { connectTo } from '../../support/ask.ts'
@@ -119,26 +118,24 @@ const inputs = {
   'lines of text': ['UNLINK other\nPUT key old\nINCR ran\n']
 }
 
-test.each(
-  sampleInCi(
-    endings.flatMap((ending) => Object.entries(inputs).map(([name, texts]) => ({ ending, name, texts }))),
-    4
-  )
-)('after $ending, $name runs before a newer write of its key', async ({ ending, texts }) => {
-  const { server, disk, old, ask, send, whenClosed, whenServed } = await start()
-  for (const text of texts) await send(text)
-  await expect.poll(() => disk.isAsked).toBe(true)
-  old.resume()[ending]()
-  await whenClosed()
-  const { bytesReceived } = server.view.statistics.counts
-  const newer = ask('SET', 'key', 'new')
-  await expect.poll(() => server.view.statistics.counts.bytesReceived).toBeGreaterThan(bytesReceived)
-  await turns(20)
-  disk.read()
-  await newer
-  await whenServed()
-  expect(await ask('MGET', 'key', 'ran')).toBe('*2 $3 new $1 1')
-})
+test.each(endings.flatMap((ending) => Object.entries(inputs).map(([name, texts]) => ({ ending, name, texts }))))(
+  'after $ending, $name runs before a newer write of its key',
+  async ({ ending, texts }) => {
+    const { server, disk, old, ask, send, whenClosed, whenServed } = await start()
+    for (const text of texts) await send(text)
+    await expect.poll(() => disk.isAsked).toBe(true)
+    old.resume()[ending]()
+    await whenClosed()
+    const { bytesReceived } = server.view.statistics.counts
+    const newer = ask('SET', 'key', 'new')
+    await expect.poll(() => server.view.statistics.counts.bytesReceived).toBeGreaterThan(bytesReceived)
+    await turns(20)
+    disk.read()
+    await newer
+    await whenServed()
+    expect(await ask('MGET', 'key', 'ran')).toBe('*2 $3 new $1 1')
+  }
+)
 
 test('reads and writes of other keys do not wait, and a client that has ended its input gets its replies', async () => {
   const { disk, old, ask, send, whenClosed } = await start()
@@ -155,22 +152,17 @@ test('reads and writes of other keys do not wait, and a client that has ended it
   expect((await old.toArray()).join('')).toBe('+OK\r\n+QUEUED\r\n*1\r\n:0\r\n:1\r\n')
 })
 
-test.each(
-  sampleInCi(
-    [
-      [encoded('GET key'), '$3\r\nold'],
-      [encoded('MGET a key'), '$3\r\nold'],
-      [encoded('EXISTS key'), ':1'],
-      [encoded('HGET hash field'), '$3\r\nold'],
-      [encoded('MULTI', 'GET key', 'EXEC'), '$3\r\nold'],
-      [encoded('WATCH key', 'GET key', 'MULTI', 'SET key new', 'EXEC'), '*1\r\n+OK'],
-      [encoded("EVAL_RO return(redis.call('GET','key')) 0"), '$3\r\nold'],
-      [encoded('KEYS k*'), '$3\r\nkey'],
-      [Buffer.from('GET key\n'), 'old']
-    ],
-    3
-  )
-)('read %# waits for the write of a closed connection', async (request, reply) => {
+test.each([
+  [encoded('GET key'), '$3\r\nold'],
+  [encoded('MGET a key'), '$3\r\nold'],
+  [encoded('EXISTS key'), ':1'],
+  [encoded('HGET hash field'), '$3\r\nold'],
+  [encoded('MULTI', 'GET key', 'EXEC'), '$3\r\nold'],
+  [encoded('WATCH key', 'GET key', 'MULTI', 'SET key new', 'EXEC'), '*1\r\n+OK'],
+  [encoded("EVAL_RO return(redis.call('GET','key')) 0"), '$3\r\nold'],
+  [encoded('KEYS k*'), '$3\r\nkey'],
+  [Buffer.from('GET key\n'), 'old']
+])('read %# waits for the write of a closed connection', async (request, reply) => {
   const { server, disk, old, ask, send, whenClosed } = await start()
   await ask('EVAL return 0')
   await send(encoded('MULTI', 'UNLINK other', 'SET key old', 'HSET hash field old', 'EXEC'))
@@ -524,23 +516,20 @@ const bulkJobs: Record<string, () => Buffer> = {
   'a write before an incomplete request': () => encoded('DEL key', `DEL ${keys(100_000)}`).subarray(0, -20)
 }
 
-test.each(sampleInCi(Object.entries(bulkJobs), 3))(
-  '%s of a killed job delays only the requests for its keys',
-  async (_, inputOf) => {
-    const { server, disk, ask, whenServed } = await killedWith(inputOf())
-    expect([await ask('GET unrelated'), await ask('SET page 1')]).toEqual(['$6 cached', '+OK'])
-    const delay = vi.spyOn(server.view.activity.closedConnections, 'delay')
-    const read = (await connectTo(server.address))('GET key')
-    await expect.poll(() => delay.mock.calls.length).toBe(1)
-    const newer = ask('SET key new')
-    await expect.poll(() => delay.mock.calls.length).toBe(2)
-    disk.read()
-    expect(await read).not.toBe('$5 first')
-    await newer
-    await whenServed()
-    expect(await ask('GET key')).toBe('$3 new')
-  }
-)
+test.each(Object.entries(bulkJobs))('%s of a killed job delays only the requests for its keys', async (_, inputOf) => {
+  const { server, disk, ask, whenServed } = await killedWith(inputOf())
+  expect([await ask('GET unrelated'), await ask('SET page 1')]).toEqual(['$6 cached', '+OK'])
+  const delay = vi.spyOn(server.view.activity.closedConnections, 'delay')
+  const read = (await connectTo(server.address))('GET key')
+  await expect.poll(() => delay.mock.calls.length).toBe(1)
+  const newer = ask('SET key new')
+  await expect.poll(() => delay.mock.calls.length).toBe(2)
+  disk.read()
+  expect(await read).not.toBe('$5 first')
+  await newer
+  await whenServed()
+  expect(await ask('GET key')).toBe('$3 new')
+})
 
 test.each([
   ['SET key old', 'GET key', 30],

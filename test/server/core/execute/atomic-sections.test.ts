@@ -18,7 +18,6 @@ import { SlicedExecution } from '../../../../server/core/execute/sliced-executio
 import { StoreError } from '../../../../server/core/store/store.ts'
 import { WriteLock } from '../../../../server/core/store/write-lock.ts'
 import type { Server } from '../../../../server/start/server.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { scratch } from '../../../support/directory.ts'
 import { ServedMembers } from '../../cluster/support/served-members.ts'
 import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
@@ -83,7 +82,7 @@ const takings: readonly (readonly [setUp: string, pipeline: string, position: nu
 ]
 
 describe.each(Object.entries(places))('at %s', (_, start) => {
-  test.each(sampleInCi([0, 50, 100], 3))(
+  test.each([0, 50, 100])(
     'one of several clients takes a token, while %i percent of the keys are cold',
     async (percent) => {
       const { servers, cold } = await start()
@@ -101,7 +100,6 @@ describe.each(Object.entries(places))('at %s', (_, start) => {
 
   test.each([0, 100])(
     'each element of a large collection is taken once, with %i percent cold keys',
-    { tags: 'long' },
     async (percent) => {
       const { servers, cold } = await start()
       const clients = servers.map(clientAt)
@@ -218,7 +216,7 @@ describe('a long section', () => {
     expect(runs.mock.calls).toEqual([[4]])
   })
 
-  test('holds no longer reply than a pop may, so a longer read is sent in chunks', { tags: 'long' }, async () => {
+  test('holds no longer reply than a pop may, so a longer read is sent in chunks', async () => {
     const server = await served({ store: await databaseStore(scratch()), limits: { requestBytesMax: 2 ** 22 } })
     const value = Buffer.alloc(2 ** 20)
     const count = heldBytesMin / value.length + 2
@@ -365,24 +363,22 @@ test('a long pipeline of one key takes its turns in short sections, which begin 
   expect(jobs.filter(({ first }) => first.name === 'INCR').length).toBeLessThan(10)
 })
 
-test.each(
-  sampleInCi(
-    [
-      ['HSET k# f v, HGET k# f', 'interval', 2],
-      ['SET k# v, GET k#', 'interval', 64],
-      ['SET k# v, PING, EXISTS k#, GET k#', 'interval', 64],
-      ['EXISTS k#, HSET k# f v, HGET k# f, DEL k#', 'sync', 64]
-    ] as const,
-    4
-  )
-)('a long pipeline of %s with the durability %s has jobs of %i requests', async (pair, durability, length) => {
-  const ask = clientAt((await single(durability)).servers[0] as Server)
-  using runs = vi.spyOn(Job.prototype, 'run')
-  const replies = await ask(times(3_000, (i) => pair.replaceAll('#', `${i}`)).join(', '))
-  expect(replies.filter((reply) => reply === '$v')).toHaveLength(3_000)
-  const lengths = (runs.mock.contexts as Job[]).map(({ requests }) => requests.length).sort((a, b) => a - b)
-  expect(lengths[lengths.length >> 1]).toBe(length)
-})
+test.each([
+  ['HSET k# f v, HGET k# f', 'interval', 2],
+  ['SET k# v, GET k#', 'interval', 64],
+  ['SET k# v, PING, EXISTS k#, GET k#', 'interval', 64],
+  ['EXISTS k#, HSET k# f v, HGET k# f, DEL k#', 'sync', 64]
+] as const)(
+  'a long pipeline of %s with the durability %s has jobs of %i requests',
+  async (pair, durability, length) => {
+    const ask = clientAt((await single(durability)).servers[0] as Server)
+    using runs = vi.spyOn(Job.prototype, 'run')
+    const replies = await ask(times(3_000, (i) => pair.replaceAll('#', `${i}`)).join(', '))
+    expect(replies.filter((reply) => reply === '$v')).toHaveLength(3_000)
+    const lengths = (runs.mock.contexts as Job[]).map(({ requests }) => requests.length).sort((a, b) => a - b)
+    expect(lengths[lengths.length >> 1]).toBe(length)
+  }
+)
 
 test.each([
   ['GET a, GET k, INCR u, DEL k, GET u, SET b 1, SET b 2', false, '0 1 1 1 1 5 6'],

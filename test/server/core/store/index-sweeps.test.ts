@@ -8,7 +8,6 @@ import { noteOrphans, noteSweepFrom } from '../../../../lib/indexes/model/record
 import type { StoredIndex } from '../../../../lib/indexes/model/stored-index.ts'
 import { SweptTerms } from '../../../../lib/indexes/write/swept-terms.ts'
 import { systemDatabase } from '../../../../server/core/store/store.ts'
-import { sampleInCi } from '../../../support/ci-size.ts'
 import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
 import { type Call, callOf, type Words } from '../../support/decoding-client.ts'
 import { declaring, pipeline, settled, transaction, withProbes } from '../../support/index-probes.ts'
@@ -69,15 +68,10 @@ describe.each([
     expect([await swept(), examined()]).toEqual(['mail:400 tag:400', ['a', 'b']])
   })
 
-  test.each(
-    sampleInCi(
-      [
-        ['pipelines', pipeline],
-        ['transactions', transaction]
-      ],
-      2
-    )
-  )('keeps up with %s that follow each other at once', async (_, send) => {
+  test.each([
+    ['pipelines', pipeline],
+    ['transactions', transaction]
+  ])('keeps up with %s that follow each other at once', async (_, send) => {
     const { call, swept, snapshots } = await start()
     let most = 0
     for (let period = 0; period < 8; period++) {
