@@ -19,7 +19,7 @@ const lists = /^test\/(tiers\.mjs|times\.json|skips\.txt)$/
  */
 const areas: readonly { readonly files: RegExp; readonly namedBy?: RegExp }[] = [
   { files: /\.md$|^docs\/|^bench\/results\//, namedBy: /\.md\b|^docs(\/|$)/ },
-  { files: /^(test\/)?native(-binding)?\//, namedBy: /^(test\/)?native\/?$/ },
+  { files: /^(test\/)?native(-binding)?\/|^CMakeLists\.txt$/, namedBy: /^(test\/)?native\/?$/ },
   { files: /^bench\//, namedBy: /^bench(\/|$)/ },
   { files: /^scripts\//, namedBy: /^scripts\/?$/ },
   { files: /^\.(ci|github)\//, namedBy: /^\.(ci|github)\b/ },
