@@ -117,7 +117,7 @@ test('a rolling upgrade from the last release loses no write, and can be taken b
     await expectReleases(first, [own, earlier, earlier])
     await lead(cluster, second)
     await restart(third, program, { losesData: true })
-    expect(await command('upgrade', 'finalize')).toMatchObject(isRaised ? tooEarly : finalized)
+    expect(await command('upgrade', 'finalize')).toMatchObject(tooEarly)
     await restart(second, program)
     await writeUnder(first)
     // Both are new, and the receiver is old. With it, the cluster begins to go back.
