@@ -1,8 +1,9 @@
 // Programs written for the last release work as they did: functions, types, command line, server, every public name, and
 // its manual. The directories of all releases open. Each program prints a line for each check.
+import { cpSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { scratchInMemory } from '../../support/directory.ts'
+import { scratch, scratchInMemory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { root, runNode } from '../../support/varve.ts'
 import { absent, hasReleased, namesIn, released } from './support/releases.ts'
@@ -32,15 +33,24 @@ const sharedModules = ['api/checks.mjs', 'api/serving.mjs']
 /** The time after which a program gives up. Its default of a minute is too short for a busy machine. */
 const programMs = 600_000
 
+/** api/library.mjs copies its checkout. In the clone, other tests remove their temporary files meanwhile. */
+function copyOfBuild(): string {
+  const copy = scratch()
+  for (const name of ['package.json', 'dist', 'native']) cpSync(join(root, name), join(copy, name), { recursive: true })
+  for (const name of ['build', 'node_modules']) symlinkSync(join(root, name), join(copy, name), 'junction')
+  return copy
+}
+
 describe.runIf(skipUnless('released API', hasReleased, absent))('programs of the last release', () => {
   const timeout = programMs + 10_000
   test.each(commands)('%s', { timeout }, expectWorks)
   test.each(longCommands)('%s', { timeout, tags: 'long' }, expectWorks)
 
   async function expectWorks(command: string): Promise<void> {
+    const checkout = command === 'api/library.mjs' ? copyOfBuild() : root
     const env = {
-      VARVE_DIR: root,
-      KV_MODULE: join(root, 'dist', 'lib', 'index.js'),
+      VARVE_DIR: checkout,
+      KV_MODULE: join(checkout, 'dist', 'lib', 'index.js'),
       PROGRAM_MS: String(programMs),
       TMPDIR: scratchInMemory()
     }
