@@ -234,7 +234,7 @@ const firstQuery = {
       assert.equal((await firstOf({ where: { byState: { prefix: ['open'] } }, orderBy: 'byState' })).placedAt, 0)
       assert.ok((await orders.count({ where: { email: oldest.customer.email } })) > 0)
     }
-    return calls.beside(() => db.get('settings'), showPages)
+    return calls.beside(heartbeatOf(db), showPages)
   }
 }
 
