@@ -235,6 +235,6 @@ function compile({ version, steps }, directory) {
     NODE_EXTRA_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? process.env.VARVE_NPM_CA_CERTS,
     CXXFLAGS: `${process.env.CXXFLAGS ?? ''} -w ${libuv}`
   }
-  if (run(process.execPath, [join('scripts', 'setup.mjs'), ...steps], { cwd: directory, env }) !== 0)
+  if (run(process.execPath, ['scripts/setup.mjs', ...steps], { cwd: directory, env }) !== 0)
     throw new ReleaseError(`varve ${version} did not build; its setup says why above.`)
 }

@@ -26,6 +26,8 @@ import { readSkips } from '../../support/skips.mjs'
 
 /** A step that takes this long hangs. */
 const hangMinutes = 30
+/** A whole command line can be too long for the name of a file. */
+const nameLengthMax = 100
 
 /** These variables of the caller would change what a step runs or may skip. */
 const overridden = [
@@ -108,7 +110,7 @@ function omissionsOf(counts, skips) {
  */
 export async function runStep({ name, args, tagged }, directory) {
   const startedMs = Date.now()
-  const base = join(directory, `${name} ${startedMs}`.replace(/\W+/g, '-'))
+  const base = join(directory, `${name.slice(0, nameLengthMax)} ${startedMs}`.replace(/\W+/g, '-'))
   const [log, summary, skipReport] = ['log', 'summary', 'skips'].map((ending) => `${base}.${ending}`)
   const env = {
     ...process.env,

@@ -63,6 +63,10 @@ describe('a step', () => {
     expect(await run(program)).toMatchObject({ faults: [], omissions: [expect.stringContaining(omission)] })
   })
 
+  test('may have a long name', async () => {
+    expect(await run(counts(1), { name: 'a'.repeat(300) })).toMatchObject({ faults: [] })
+  })
+
   test('does not get the seed of its caller, and its output and remarks are kept', async () => {
     vi.stubEnv('VARVE_SEED', '7')
     const program = `console.log(process.env.VARVE_SEED); ${writes('VARVE_TEST_SUMMARY', { remarks: ['slow'] })}`

@@ -15,7 +15,7 @@ export interface Build {
 export async function built(version: string): Promise<Build> {
   const release = releaseOf(version)
   if (!isBuilt(release)) {
-    const { code, stdout, stderr } = await runNode([join('scripts', 'releases.mjs'), version])
+    const { code, stdout, stderr } = await runNode(['scripts/releases.mjs', version])
     if (code !== 0) throw new Error(stdout + stderr)
   }
   const dist = join(directoryOf(release), 'dist')
