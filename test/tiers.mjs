@@ -47,8 +47,8 @@ export const features = {
 export const longOnly = `long/
   lib/backup/archive/clones lib/backup/archive/requests lib/backup/archive/visits lib/backup/buckets/backups
   lib/backup/buckets/outages lib/backup/copies/databases lib/backup/copies/giving-way lib/campaigns/mixed-model
-  lib/campaigns/tiers lib/changes/many-feeds lib/collections/costs lib/components/short-run lib/components/starts
-  lib/components/visits lib/engine/compaction/appends lib/engine/compaction/file-sizes lib/engine/load/faults
+  lib/campaigns/tiers lib/components/short-run lib/components/starts lib/components/visits
+  lib/engine/compaction/appends lib/engine/compaction/file-sizes lib/engine/load/faults
   lib/engine/read/deleted-entries lib/engine/tree/large-indexes lib/engine/tree/memory-bound
   lib/indexes/migrated-indexes lib/indexes/nulls lib/indexes/releases lib/member/small-disk
   server/client/indexes/remote server/cluster/forwarding/sentinel-notices server/cluster/member/slow-syncs
@@ -64,30 +64,27 @@ export const longOnly = `long/
   system/adapters/level-suite system/adapters/level-threads
   system/beside-release/
   system/cli/cluster-nodes system/cli/cluster-recover system/cli/console system/cli/examples system/cli/import
-  system/cli/import-stores system/cli/keys system/cli/operating system/cli/other-stores system/cli/rescue
-  system/cli/serve system/cli/shell-terminal system/cli/simulate system/cli/unix-socket
+  system/cli/import-stores system/cli/keys system/cli/operating system/cli/rescue system/cli/serve
+  system/cli/shell-terminal system/cli/simulate system/cli/unix-socket
   system/clients/bullmq-full-disk system/clients/failover system/clients/libraries system/clients/lost-leader
   system/clients/node-redis system/clients/queue-workers system/clients/redis-tools system/clients/upstash
   system/clients/upstash-servers
   system/cluster/all-killed system/cluster/archive system/cluster/archive-takeover system/cluster/campaigns/log-groups
   system/cluster/campaigns/lost-leader system/cluster/campaigns/recovery system/cluster/changes system/cluster/cities
   system/cluster/clients system/cluster/cloned-disks system/cluster/collection-features system/cluster/disk-full
-  system/cluster/drains system/cluster/drill system/cluster/embedded system/cluster/exactly-once
-  system/cluster/growing system/cluster/handover system/cluster/indexes system/cluster/joining
-  system/cluster/languages system/cluster/long-messages system/cluster/member-bounds system/cluster/members
-  system/cluster/names system/cluster/no-room system/cluster/noise system/cluster/power-cut system/cluster/rejoining
+  system/cluster/drill system/cluster/embedded system/cluster/exactly-once system/cluster/growing
+  system/cluster/handover system/cluster/indexes system/cluster/joining system/cluster/languages
+  system/cluster/long-messages system/cluster/member-bounds system/cluster/members system/cluster/names
+  system/cluster/no-room system/cluster/noise system/cluster/power-cut system/cluster/rejoining
   system/cluster/simulation system/cluster/start system/cluster/stop system/cluster/tls system/cluster/transactions
-  system/cluster/transfer system/cluster/verification system/cluster/verify system/cluster/wait-faults
-  system/cluster/waits
+  system/cluster/verification system/cluster/verify system/cluster/wait-faults system/cluster/waits
   system/deploy/backups system/deploy/deploy system/deploy/docker-context system/deploy/documentation
   system/deploy/kubernetes system/deploy/monitoring
   system/docs/site
   system/library/archive system/library/archive-exit system/library/buckets system/library/cache-size
-  system/library/campaigns/archive-clocks system/library/campaigns/archive-healing
-  system/library/campaigns/archive-outages system/library/campaigns/archive-visits
+  system/library/campaigns/archive-healing system/library/campaigns/archive-outages
   system/library/campaigns/archive-writers system/library/campaigns/busy-crashes
-  system/library/campaigns/collection-models system/library/campaigns/collection-repair
-  system/library/campaigns/copy-faults system/library/campaigns/disk-full
+  system/library/campaigns/collection-models system/library/campaigns/copy-faults system/library/campaigns/disk-full
   system/library/campaigns/encrypted/archive-visits system/library/campaigns/encrypted/damage
   system/library/campaigns/encrypted/faults system/library/campaigns/encrypted/member-crashes
   system/library/campaigns/encrypted/mixed-model system/library/campaigns/encrypted/repair

@@ -183,7 +183,7 @@ describe('an archive', () => {
     expect(await restored(place, {})).toHaveLength(6)
   })
 
-  test('restores a log object whose buffers were freed early', { tags: 'long' }, async () => {
+  test('restores a log object whose buffers were freed early', async () => {
     const { place, write } = world()
     await write(keyA, 'a')
     await write(keyA, 'b', randomBytes(600_000).toString('hex'))

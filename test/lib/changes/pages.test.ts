@@ -20,7 +20,7 @@ function pagesOf(db: Database): (since: number, countMax?: number) => Promise<nu
   return async (since, countMax = 1000) => (await pages.read({ ...request, since, countMax })).position
 }
 
-test('two readers get past a record of which only one copy may be held', { tags: 'long' }, async () => {
+test('two readers get past a record of which only one copy may be held', async () => {
   await using db = await open(scratch(), options)
   const count = campaign('pages of a large record', { short: 2000, long: 5000 })
   await db.batch([put('large', 'x'.repeat(largeBytes)), ...Array.from({ length: count }, (_, i) => put(`k${i}`))])

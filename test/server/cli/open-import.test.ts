@@ -134,7 +134,7 @@ test('status, doctor and backup tell of it', async () => {
   expect(await run(['backup', ...at(server)])).toMatchObject({ code: 0, stderr: expect.stringMatching(note) })
 })
 
-test('doctor of a server and all copies tell of it, and a restored backup can end it', { tags: 'long' }, async () => {
+test('doctor of a server and all copies tell of it, and a restored backup can end it', async () => {
   const server = await started('following')
   const [backups, restored] = [scratch(), scratch()]
   expect((await run(['doctor', `redis://127.0.0.1:${server.port}`])).stdout).toMatch(finding)
@@ -166,7 +166,7 @@ test('the consoles and the metrics tell of it, and show the true times', async (
   }
 })
 
-test('HTTP and inline commands have the true times', { tags: 'long' }, async () => {
+test('HTTP and inline commands have the true times', async () => {
   const server = await served({ temporary: true, port: 0, rest: true })
   const port = server.port as number
   await leaveImportOpen(await connect({ port }))

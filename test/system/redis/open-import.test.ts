@@ -51,7 +51,7 @@ for (const [product, loader] of [
   [redis8, 'redis-8.8'],
   [valkey9, 'valkey-9.1']
 ] as const) {
-  test.runIf(product.isThere())(`${product.name} loads the true times of an export`, { tags: 'long' }, async () => {
+  test.runIf(product.isThere())(`${product.name} loads the true times of an export`, async () => {
     await using server = await startServer()
     await using wire = await connectTo(server)
     await leaveImportOpen(wire, 'ending')

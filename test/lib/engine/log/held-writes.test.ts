@@ -41,7 +41,7 @@ test('a write without sync is with the operating system when it is answered', as
   await first
 })
 
-test('the same holds for random mixtures of writes', { tags: 'long' }, async () => {
+test('the same holds for random mixtures of writes', async () => {
   const seed = seedOf('held writes')
   const { below, oneOf } = drawsOf(randomOf(seed))
   const path = scratch()

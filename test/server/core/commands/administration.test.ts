@@ -30,7 +30,7 @@ describe('above maxmemory', () => {
   })
 
   // The engine compacts only after some idle seconds.
-  test('deletes make room again', { tags: 'long' }, async () => {
+  test('deletes make room again', async () => {
     const clock = new FakeClock()
     const { ask } = await start({ clock, dataBytesMax: 4 * 2 ** 20 })
     const write = (): Promise<string> => {

@@ -15,7 +15,7 @@ async function start() {
   return { store, ask }
 }
 
-test('a thread copies the value for the first GETBIT, and for other reads', { tags: 'long' }, async () => {
+test('a thread copies the value for the first GETBIT, and for other reads', async () => {
   const { ask } = await start()
   const getLong = vi.spyOn(EntryReader.prototype, 'getLong')
   atEnd(() => getLong.mockRestore())

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { opened, redisOf, served } from '../../start/support.ts'
 
-test('the heads and pages that a script has replaced do not count against its limit', { tags: 'long' }, async () => {
+test('the heads and pages that a script has replaced do not count against its limit', async () => {
   const redis = redisOf(await served({ temporary: true, config: { limits: { script_memory: '128MiB' } } }))
   // Each call writes a head of 8 KB.
   const fields = Array.from({ length: 120 }, (_, i) => [`f${i}`, '0'.repeat(60)])

@@ -14,7 +14,7 @@ const memberOf = (i: number): Buffer => Buffer.from(String(i).padEnd(400))
 test.each([
   ['in order', true, (i: number) => i],
   ['out of order', false, (i: number) => (i % partSize === 0 ? size - partSize - i : i)]
-])('a large sorted set whose members come %s', { tags: 'long' }, async (_, isChecked, scoreOf) => {
+])('a large sorted set whose members come %s', async (_, isChecked, scoreOf) => {
   const path = scratch()
   const db = await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', memtableBytes: 1 << 20 })
   await db.put(Buffer.from('expired'), Buffer.from('old'))

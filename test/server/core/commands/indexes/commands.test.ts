@@ -161,7 +161,7 @@ async function checkNeighbours(count: number): Promise<void> {
 
 test('integers that round to the same float keep their digits', () => checkNeighbours(12))
 
-test('more such integers than a scan holds are read again', { tags: 'long' }, () => checkNeighbours(4_200))
+test('more such integers than a scan holds are read again', () => checkNeighbours(4_200))
 
 // A reader of varve 0.4.0 on the same directory would not notice another form of the entries, and would miss them.
 test('a server, its program and a reader have the same neighbours in a unique index', async () => {
