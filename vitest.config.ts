@@ -41,8 +41,8 @@ const tidy = 'test/tidy.test.ts'
 const timing = 'test/support/processor-time.ts'
 const setup = 'test/support/setup.ts'
 /**
- * Most tests are too short to repay V8's work on other threads. They allocate many buffers, for which it would mark the
- * whole heap every few seconds. The system tests run with its defaults.
+ * Most tests are too short to repay V8's work on other threads. The tests allocate many buffers, for which V8 would mark
+ * the whole heap every few seconds. The system tests run with its defaults.
  */
 const shortRunFlags = [
   '--no-flush-bytecode',

@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { filesUnder, root } from '../scripts/support/project.mjs'
+import { lastRelease } from '../scripts/support/releases.mjs'
 
 /** `npm test` runs these files, which use each feature once. */
 export const features = {
@@ -207,11 +208,11 @@ const withIoThreads = [
 
 /** `npm run test:long -- --release` runs every test that CI leaves out, at its short size. These lists complete its plan. */
 export const releaseCheck = {
-  /** CI may skip these files, because they need mounts, strace or namespaces. So the check runs them whole. */
-  privileged: `system/cluster/partition system/deploy/volume system/library/disk-full system/library/failing-sync
-    system/library/power-cut`,
+  /** CI may skip these files, because they need mounts, devices, strace or namespaces. So the check runs them whole. */
+  privileged: `lib/backup/copies/backup system/cluster/partition system/deploy/volume system/library/disk-full
+    system/library/failing-sync system/library/power-cut`,
   /** The releases that test/system/beside-release/ runs. */
-  builds: ['0.8.0', '0.9.0'],
+  builds: ['0.8.0', lastRelease.version],
   /** These files fill both cores, or count on no needless election, so nothing runs beside them. */
   alone: `system/cluster/noise system/cluster/drill system/cluster/partition system/cluster/languages
     system/server/console-browser`,

@@ -8,7 +8,7 @@ import { parseSync } from 'rolldown/utils'
 import type { Step } from './plan.mjs'
 
 const built = ['dist/**/*.{js,cjs,ts,cts,wasm,css,html,svg}', 'native/*.{cjs,cts}', 'build/Release/varve.node']
-/** The build stands for these. They count only for a step that names them from the root on, as a mutant does. */
+/** The build stands for these. They count only for a step that names them from the root on, as most mutants do. */
 const isSource = (path: string): boolean => /^(lib|server)\/.*\.ts$/.test(path)
 /** These choose and order the steps. */
 const lists = /^test\/(tiers\.mjs|times\.json|skips\.txt)$/

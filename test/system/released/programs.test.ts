@@ -8,7 +8,7 @@ import { skipUnless } from '../../support/skip.ts'
 import { root, runNode } from '../../support/varve.ts'
 import { absent, hasReleased, namesIn, released } from './support/releases.ts'
 
-/** CI opens the data of each format, and of the last release. The release check adds the others. */
+/** CI opens the data of each format, and of the last release. The release check adds the programs, and further data. */
 const commands = [
   'format-2.mjs open',
   'format-3.mjs open',

@@ -78,7 +78,7 @@ async function crowdFailuresOn(role: 'server' | 'leader'): Promise<string[]> {
   return failures
 }
 
-test('the shapes of CI exist', () => {
+test('the shapes of the short form exist', () => {
   expect(Object.keys(crowds)).toEqual(expect.arrayContaining(shortCrowdNames))
   expect(all.map(({ name }) => name)).toEqual(expect.arrayContaining(shortNames))
   expect(Object.keys(libraryShapes)).toEqual(expect.arrayContaining(shortLibraryNames))
