@@ -14,8 +14,9 @@ const isSource = (path: string): boolean => /^(lib|server)\/.*\.ts$/.test(path)
 const lists = /^test\/(tiers\.mjs|times\.json|skips\.txt)$/
 
 /**
- * These files count only for a step that names them, or whose code has a string that matches `namedBy`, as that of a test
- * that reads all of docs/ does. A file belongs to the first area that has it. All other files count for every step.
+ * A file of an area counts for a step that names it. The whole area counts if a string in the step's code matches
+ * `namedBy`, such as 'docs' in a test that reads that folder. A file belongs to the first area that has it. The files
+ * outside of all areas count for every step.
  */
 const areas: readonly { readonly files: RegExp; readonly namedBy?: RegExp }[] = [
   { files: /\.md$|^docs\/|^bench\/results\//, namedBy: /\.md\b|^docs(\/|$)/ },
